@@ -13,6 +13,7 @@ export default defineConfig({
       'test/**/*.oracle.test.ts',
       'node_modules/**',
     ],
+    setupFiles: ['test/seed.ts'],
     testTimeout: 30_000,
     hookTimeout: 30_000,
     // The code under test keeps no state between runs (a rule of the house), so files may share a worker's modules.

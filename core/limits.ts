@@ -15,12 +15,39 @@ export const messageBytesMax = 1024 * 1024;
 /** MsgApps a leader keeps unanswered to one follower (etcd: maxInflightMsgs = 4096 / 8). */
 export const inflightMessagesMax = 512;
 
+/** The last entries of which is remembered what follows from them: members of a simulated cluster are mostly closer together. */
+export const sharedEntries = 64;
+/** Of larger ones it is not: what is remembered stays in memory. */
+export const sharedEntryBytesMax = 64 * 1024;
+
 /** A marshalled request above this is refused before it is proposed (etcd --max-request-bytes, 1.5 MiB). */
 export const requestBytesMax = 1536 * 1024;
 /** Entries committed but not applied above which a member refuses requests (etcd: maxGapBetweenApplyAndCommitIndex). */
 export const unappliedEntriesMax = 5000;
 /** Operations of one txn, counted over nesting (etcd --max-txn-ops). */
 export const txnOperationsMax = 128;
+/**
+ * A directory of the v2 store keeps its whole path, in memory and in every snapshot, so one path of many levels costs the square of its length:
+ * levels times letters, at most. About 5,800 levels with names of one letter; a megabyte of them would be more than any machine has.
+ */
+export const v2PathCostMax = 64 * 1024 * 1024;
+/**
+ * The whole v2 store is one text in every snapshot, written in one go: 10 ms a megabyte, and no text can be longer than 512 MB. So writes are refused
+ * when its tree would take more than this, and of its last 1,000 events no more are kept than fit into that. etcd has neither bound.
+ */
+export const v2TreeBytesMax = 32 * 1024 * 1024;
+export const v2HistoryBytesMax = 8 * 1024 * 1024;
+/** Longest name of a user or a role: bbolt takes no longer keys, and members of etcd end over one. */
+export const storedNameBytesMax = 32_768;
+/**
+ * Ranges that a txn reads, compares or deletes, with those of all txns in it: as many as one without others in it can have. etcd counts siblings
+ * once, so that a request of a megabyte could have each member go through all keys 100,000 times.
+ */
+export const txnRangesMax = 3 * txnOperationsMax;
+/** Operations of a txn and all txns in it. A megabyte has room for 60,000 puts, which hold up every member for most of a second. */
+export const txnOperationsWithNestedMax = 10_000;
+/** Pairs of one answer, as they weigh here: it is in memory several times before it has left, and nothing else is done meanwhile. */
+export const answerBytesMax = 512 * 1024 * 1024;
 /** A request waits this long for its result: 5 s for queue and disk plus two election timeouts (etcd: ReqTimeout). */
 export const requestTimeoutMs = 5000 + 2 * electionTicks * heartbeatIntervalMs;
 
@@ -60,6 +87,8 @@ export const snapshotsInFlightMax = 16;
 export const releaseDelayAfterSnapshotMs = 30_000;
 /** Files that nobody needs are removed this often (etcd: purgeFileInterval). */
 export const purgeIntervalMs = 30_000;
+/** Page size of a new backend file, as on the machines that etcd is built for mostly; a file names its own in the meta page. */
+export const pageBytes = 4096;
 /** The backend commits a batch this often, if there is anything in it, and as soon as it holds this many operations (etcd). */
 export const batchIntervalMs = 100;
 export const batchOperationsMax = 10_000;
@@ -106,6 +135,42 @@ export const watchProgressIntervalMs = 10 * 60 * 1000;
 /** Answers above this are split for clients that understand it: the largest request and gRPC's overhead (etcd). */
 export const watchResponseBytesMax = requestBytesMax + 512 * 1024;
 
+/**
+ * Bounds that a member is given as values. A simulation gives smaller ones: what happens at a bound then happens often, and not only to who
+ * has a million entries.
+ */
+export const memberLimits = {
+  requestTimeoutMs,
+  messageBytesMax,
+  inflightMessagesMax,
+  unappliedEntriesMax,
+  snapshotCount,
+  catchUpEntries,
+  snapshotsInFlightMax,
+  releaseDelayAfterSnapshotMs,
+  walSegmentBytes,
+  walFilesKept,
+  snapshotFilesKept,
+  purgeIntervalMs,
+  pageBytes,
+  batchIntervalMs,
+  batchOperationsMax,
+  pairCacheBytesMax,
+  compactionBatchLimit,
+  compactionPauseMs,
+  leaseRevokesPendingMax,
+  leaseCheckpointBatchMax,
+  watchChannelSlots,
+  watchControlSlots,
+  watchersPerSync,
+  watchBatchRevisionsMax,
+  watchSyncIntervalMs,
+  watchVictimIntervalMs,
+  watchProgressIntervalMs,
+  watchResponseBytesMax,
+};
+export type MemberLimits = { readonly [Name in keyof typeof memberLimits]: number };
+
 /** Learners in a cluster at a time (etcd: maxLearners). */
 export const learnersMax = 1;
 
@@ -119,10 +184,41 @@ export const watchWindow = 32;
 /** A lease whose renewal failed is renewed again after this, while it may still be there (etcd: retryConnWait). */
 export const keepAliveRetryMs = 500;
 
+/** Files that a member may need while strangers hold connections: those beyond the rest are not taken (etcd: reservedInternalFDNum). */
+export const filesReserved = 150;
+/** Connections to all addresses for other members, of which each holds a few. */
+export const peerConnectionsMax = 256;
+/** Bodies of requests that are not whole yet, of all clients together, and of all other members. */
+export const bodiesBytesMax = 256 * 1024 * 1024;
+/** Answers that a client has asked for and does not read: of one connection, and of all from which on only small ones wait. */
+export const unreadBytesMax = 128 * 1024 * 1024;
+export const allUnreadBytesMax = 512 * 1024 * 1024;
+/**
+ * Longer lists are read in one turn and written in the next, so that heartbeats leave between: a million small pairs take most of a second each
+ * time, and a leader that says nothing for one loses its office.
+ */
+export const pairsPerTurn = 10_000;
+/** Renewals of leases that wait in one stream before it is read on. */
+export const keepAlivesWaitingMax = 100;
+/** Deeper JSON is refused before it exhausts the stack. */
+export const jsonDepthMax = 1024;
+/** Values in one JSON request: many more than a transaction may have. Four megabytes of `{},` would take as many objects, and half a second. */
+export const jsonValuesMax = 100_000;
+/** Fields in a query or form of the v2 API, which knows fourteen. */
+export const formFieldsMax = 1000;
+
 /** Bounds of what a person may ask a simulation for. */
 export const membersMax = 51;
 export const clientsMax = 200;
 export const durationMsMax = 24 * 60 * 60 * 1000;
+
+/** What a packed file of strangers may unpack to: so many times its size, and this much in any case. Traces come to 4 times theirs, histories to 10. */
+export const unpackedRatioMax = 64;
+export const unpackedBytesMin = 16 * 1024 * 1024;
+/** Levels of a database's tree: bbolt comes to five with a billion keys. */
+export const treeDepthMax = 64;
+/** Levels of JSON and EDN in a file of strangers: functions that follow them call themselves, and a stack has some thousand places. */
+export const nestingMax = 200;
 
 assert(heartbeatTicks < electionTicks, 'a follower must see several heartbeats per election timeout');
 assert(

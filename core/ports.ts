@@ -69,22 +69,39 @@ export class DiskError extends Error {
 }
 
 /**
+ * Content that is known, and whose bytes are made when somebody reads them: the same ones at any time, `length` of them. A real disk
+ * wants them at once. A simulated one mostly never does, for most pages of a database are written again before anybody reads them.
+ */
+export interface BytesOnDemand {
+  readonly length: number;
+  bytes(): Uint8Array;
+}
+
+/** The bytes of what is written, made now if they have not been. */
+export function bytesOf(written: Uint8Array | BytesOnDemand): Uint8Array {
+  return written instanceof Uint8Array ? written : written.bytes();
+}
+
+/**
  * A member's directory behind a page cache, with POSIX' promises and no more: writes, truncates, renames and removals are
  * visible to reads at once and survive a crash only after `sync` of the file (its bytes) and `syncDirectory` (its name).
  * Paths are relative with '/' between parts. Reads are synchronous: a member reads only while it recovers, and the backend's
  * pages are memory.
  */
 export interface Disk {
-  /** Writes at an offset; the file is created if missing and zero-filled up to the offset. The bytes are copied. */
-  write(path: string, offsetBytes: number, bytes: Uint8Array): void;
+  /** Writes at an offset; the file is created if missing and zero-filled up to the offset. Bytes that are there are copied. */
+  write(path: string, offsetBytes: number, written: Uint8Array | BytesOnDemand): void;
   truncate(path: string, sizeBytes: number): void;
   /** Replaces the target if it exists. */
   rename(from: string, to: string): void;
   remove(path: string): void;
   makeDirectory(path: string): void;
-  /** Makes the file's bytes and size durable; then `onDisk(token, error)`. Syncs complete in the order of submission. */
+  /**
+   * Makes the file's bytes and size durable; then `onDisk(token, error)`. Syncs of one file complete in the order of submission, those of two
+   * files in any order: what must not be durable before something else waits for that.
+   */
   sync(path: string, token: Token): void;
-  /** Makes the names in the directory durable; then `onDisk(token, error)`. */
+  /** Makes the names in the directory durable; then `onDisk(token, error)`. In order as those of a file. */
   syncDirectory(path: string, token: Token): void;
   /** Reads up to `lengthBytes`, fewer at the end of the file. Throws DiskError. */
   read(path: string, offsetBytes: number, lengthBytes: number): Uint8Array;
@@ -150,5 +167,14 @@ export interface PortHandler<T extends Traffic> {
  * does nothing. Nothing may depend on it.
  */
 export type Failpoint<Site extends string> = (site: Site) => void;
+
+/** What a failpoint throws: the end of the process in the middle of what it does, which nobody may take for an error. */
+export class FailpointCrash extends Error {
+  override readonly name = 'FailpointCrash';
+
+  constructor(site: string) {
+    super(`ended at ${site}`);
+  }
+}
 
 export const noFailpoint = (): void => undefined;

@@ -40,4 +40,5 @@ export { type V2Choice, type V2TrafficOptions, judgeV2, v2Traffic } from './work
 export { type V2WatcherOptions, v2Watcher } from './workloads/v2_watches.ts';
 export { type WatchReaderOptions, watchReaders } from './workloads/watch_readers.ts';
 export { type CompactorOptions, compactor } from './workloads/watch_readers.ts';
+export { judgeUndisturbed, undisturbed } from './workloads/undisturbed.ts';
 export { type Role, roles } from './workloads/traffic.ts';

@@ -1,19 +1,26 @@
 import type { Scenario } from '../sim/etcd/scenario.ts';
 import { plantedBugs } from './bugs/registry.ts';
-import { emptyCluster } from './lessons/empty_cluster.ts';
-import { lessonScenarios } from './lessons/lessons.ts';
+import { emptyCluster, lessonScenarios } from './lessons/lessons.ts';
 import { catalogue } from './stories/index.ts';
+import { comparingLessons } from './systems/failover.ts';
+import { systemStories } from './systems/index.ts';
 
 export { catalogue };
+
+/** Who runs one of them need not know that it is not of etcd (any_run.ts). */
+const asAny = (scenarios: readonly object[]) => scenarios as readonly Scenario[];
+
+/** Those of etcd, and those of the systems that it is compared with. */
+export const allStories: readonly Scenario[] = [...catalogue, ...asAny(systemStories)];
 
 /** What is found by its name alone: lessons' small stories, an empty cluster, the scripts of planted bugs. */
 export const unlisted: readonly Scenario[] = [
   ...lessonScenarios,
+  ...asAny(comparingLessons),
   emptyCluster,
   ...plantedBugs.flatMap(({ script }) => (script === null ? [] : [script.scenario])),
 ];
 
-/** By name: one of the catalogue, or one that is not listed there. */
 export function findScenario(name: string): Scenario | undefined {
-  return [...catalogue, ...unlisted].find((scenario) => scenario.name === name);
+  return [...allStories, ...unlisted].find((scenario) => scenario.name === name);
 }

@@ -20,13 +20,14 @@ export class GrpcSession {
   }
 
   /** One call, such as `etcdserverpb.KV/Range`. Rejects if there is no answer. */
-  call(method: string, message: Uint8Array): Promise<GrpcResult> {
+  call(method: string, message: Uint8Array, token?: string): Promise<GrpcResult> {
     return new Promise((resolve, reject) => {
       const stream = this.session.request({
         ':method': 'POST',
         ':path': `/${method}`,
         'content-type': 'application/grpc',
         te: 'trailers',
+        ...(token === undefined ? {} : { authorization: token }),
       });
       const chunks: Buffer[] = [];
       let status = -1;

@@ -11,8 +11,14 @@ const program = {
   main: at('scenarios/cli/main.ts'),
   swarm_thread: at('scenarios/cli/swarm_thread.ts'),
   shrink_thread: at('scenarios/cli/shrink_thread.ts'),
+  watchdog_thread: at('scenarios/cli/watchdog_thread.ts'),
+  program_thread: at('scenarios/cli/program_thread.ts'),
+  bundler: at('sim/programs/bundler_main.ts'),
+  programs: at('sim/programs/api.ts'),
   hash_thread: at('core/real/security/hash_thread.ts'),
   scenario: at('scenarios/api.ts'),
+  system: at('sim/system/api.ts'),
+  checkers: at('sim/checkers/api.ts'),
   vitest: at('scenarios/cli/sim_test.ts'),
 };
 
@@ -37,18 +43,29 @@ export default defineConfig(({ mode }) => ({
     target: 'node20',
     minify: false,
     rolldownOptions: {
+      // With `minify: false` below: what users run does what the sources do. A bundler drops a call whose value nobody takes, though it may be there
+      // for what it throws. All of what this keeps is half a kilobyte.
+      treeshake: false,
       input: mode === 'bench' ? { main: at('test/bench/main.ts') } : program,
       output: {
         entryFileNames: '[name].js',
         chunkFileNames: 'parts/[name].js',
         // Names in a stack trace are those of the sources.
         minifyInternalExports: false,
+        minify: false,
         codeSplitting: {
           groups: [
             // All that `detcd --help` and `detcd list` need of them.
             { name: 'version', test: /\/core\/version/, priority: 2 },
             { name: 'moment_text', test: /\/sim\/trace\/moment_text/, priority: 2 },
-            { name: 'simulator', test: /\/(core\/(?!real\/)|sim\/)/, priority: 1 },
+            { name: 'bytes', test: /\/core\/base\/bytes/, priority: 2 },
+            // What only a few commands need is loaded with them.
+            {
+              name: 'simulator',
+              test: /\/(core\/(?!real\/)|sim\/(?!programs\/))/,
+              priority: 1,
+              minShareCount: 7,
+            },
           ],
         },
       },

@@ -1,8 +1,8 @@
-// `npm test [-- OPTIONS]`: install, build, run the tests. Options go to vitest.
+// `npm test [-- OPTIONS]`: install, build, run the tests. Options go to vitest. Types of the tests are checked by `npm run lint`.
 import { bundle, compile, install, requireNode, root, run } from './setup.mjs';
 
 requireNode();
 install();
-compile();
+compile(['scenarios/cli']);
 bundle();
 run(process.execPath, [`${root}/node_modules/vitest/vitest.mjs`, 'run', ...process.argv.slice(2)]);

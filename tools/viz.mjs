@@ -1,6 +1,6 @@
 // `npm run viz [-- FILE] [--port N]`: serve the page on this machine and print its address; with FILE, open that trace in it.
 import { createServer } from 'node:http';
-import { createReadStream, existsSync, statSync } from 'node:fs';
+import { createReadStream, existsSync, readFileSync, statSync } from 'node:fs';
 import { basename, extname, join, resolve, sep } from 'node:path';
 import { parseArgs } from 'node:util';
 import { bundle, compile, fail, install, product, requireNode, root } from './setup.mjs';
@@ -9,7 +9,7 @@ const usage = `usage: npm run viz [-- FILE] [--port N]
 
 Serves the timeline page on this machine and prints its address.
 
-  FILE        a trace to open, such as runs/leader-isolated-1/trace.detcd
+  FILE        a trace to open, such as runs/leader-isolated-1/trace.detcd; or a scenario or system of your own to run live, such as ./my-store.ts
   --port N    the port to listen on (default: any free one)
   --help      show this text
 `;
@@ -73,8 +73,38 @@ function fileOf(url, trace) {
   return existsSync(file) && statSync(file).isFile() ? file : null;
 }
 
+/** A person's own scenario as one module, which hands it to the page's worker. */
+async function ownScenario(path) {
+  const { build } = await import('vite');
+  const lib = { entry: path, formats: ['es'] };
+  const built = await build({
+    configFile: false,
+    logLevel: 'silent',
+    build: { lib, write: false, minify: false },
+  });
+  const [{ code }] = built[0].output;
+  const { default: scenario } = await import(`data:text/javascript,${encodeURIComponent(code)}`);
+  if (typeof scenario?.name !== 'string') throw new Error('expected its default export to be a scenario');
+  return { name: scenario.name, code };
+}
+
+/** The text of a script that brings it there, or null: the worker's own begins with one more import. */
+function scriptOf(url, file) {
+  if (own === null) return null;
+  if (url === '/own.js') return own.code;
+  if (url === '/with_own.js') return "import own from '/own.js'; globalThis.ownScenarios = [own];";
+  return file !== null && basename(file).startsWith('run_worker')
+    ? `import '/with_own.js';${readFileSync(file, 'utf8')}`
+    : null;
+}
+
 function answer(request, response, trace) {
   const file = fileOf(request.url ?? '/', trace);
+  const script = scriptOf(request.url, file);
+  if (script !== null) {
+    response.writeHead(200, { 'content-type': contentTypes['.js'], 'cache-control': 'no-store' }).end(script);
+    return;
+  }
   if (file === null || (request.method !== 'GET' && request.method !== 'HEAD')) {
     response.writeHead(404, { 'content-type': 'text/plain; charset=utf-8' });
     response.end('not found\n');
@@ -105,6 +135,9 @@ if (!existsSync(join(pageFolder, 'index.html'))) {
   compile(product);
   bundle();
 }
+const own = /\.m?[jt]s$/.test(trace ?? '')
+  ? await ownScenario(trace).catch((error) => fail(`${positionals[0]}: ${error.message}`))
+  : null;
 const server = createServer((request, response) => answer(request, response, trace));
 server.on('error', (error) => {
   if (error.code === 'EADDRINUSE')
@@ -114,6 +147,8 @@ server.on('error', (error) => {
 });
 server.listen(port, '127.0.0.1', () => {
   const home = `http://127.0.0.1:${server.address().port}/`;
-  const link = trace === null ? home : `${home}#trace=${encodeURIComponent(`trace/${basename(trace)}`)}`;
+  let link = home;
+  if (own !== null) link += `#live=on&scenario=${own.name}`;
+  else if (trace !== null) link += `#trace=${encodeURIComponent(`trace/${basename(trace)}`)}`;
   process.stdout.write(`the page is at ${link}\nCtrl+C ends it\n`);
 });

@@ -55,9 +55,11 @@ const keyValueSpecs = {
   leaseProvided: refused('INVALID_ARGUMENT', 'lease is provided'),
   tooManyOps: refused('INVALID_ARGUMENT', 'too many operations in txn request'),
   duplicateKey: refused('INVALID_ARGUMENT', 'duplicate key given in txn request'),
-  /** Since 3.5; 3.4 takes an unknown order for none. */
+  /** Since 3.5. */
   invalidSortOption: refused('INVALID_ARGUMENT', 'invalid sort option'),
   requestTooLarge: refused('INVALID_ARGUMENT', 'request is too large'),
+  /** Not etcd's, whose gRPC ends such a call with this code. Of a txn the changes are done. */
+  answerTooLarge: undecided('RESOURCE_EXHAUSTED', 'response is too large'),
 
   // Found while applying, alike on every member.
   keyNotFound: refused('INVALID_ARGUMENT', 'key not found'),
@@ -97,6 +99,8 @@ const serverSpecs = {
   // The member's state when the request arrived.
   tooManyRequests: refused('RESOURCE_EXHAUSTED', 'too many requests'),
   noLeader: refused('UNAVAILABLE', 'no leader'),
+  /** An alarm of nobody and of no kind has an empty record, over which every member of etcd ends. */
+  alarmNotGiven: refused('INVALID_ARGUMENT', 'alarm not given'),
   notCapable: refused('FAILED_PRECONDITION', 'not capable'),
   corrupt: refused('DATA_LOSS', 'corrupt cluster'),
   proposalDropped: untranslated('raft proposal dropped', 'not-applied'),

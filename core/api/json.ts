@@ -5,6 +5,7 @@
  */
 import { decodeBase64Loosely, encodeBase64 } from '../base/base64.ts';
 import { type ByteString, fromText, toText } from '../base/bytes.ts';
+import { jsonDepthMax, jsonValuesMax } from '../limits.ts';
 import { type ErrorResponse, type GrpcCode, grpcCodes } from './errors.ts';
 import type { SnapshotResponse } from './maintenance.ts';
 import {
@@ -42,7 +43,7 @@ export function requestToJson(request: ClientRequest): string {
 
 /** Throws JsonError. */
 export function responseFromJson(kind: RequestKind, text: string): SuccessResponse {
-  return responseOf(kind, messageFromJson(rpcOf(kind).response, text));
+  return responseOf(kind, messageFromJson(rpcOf(kind).response, text, Infinity));
 }
 
 /** The body of an answer; LeaseKeepAlive's is wrapped by `streamLine`, as it is a stream. */
@@ -142,7 +143,7 @@ function valueToJson(type: ValueType, value: unknown): string {
     case 'string':
       return quote(toText(value as ByteString));
     case 'enum':
-      return `"${String(value)}"`;
+      return typeof value === 'number' ? String(value) : `"${String(value)}"`;
     case 'message':
       return messageToJson(type.schema() as MessageSchema<AnySchema>, value as AnySchema);
   }
@@ -174,8 +175,8 @@ const shortEscapes: ReadonlyMap<string, string> = new Map([
  *
  * Throws JsonError. An empty text counts as {}.
  */
-export function messageFromJson<T>(schema: MessageSchema<T>, text: string): T {
-  const value: JsonValue = text.trim() === '' ? new Map<string, JsonValue>() : parseJson(text);
+export function messageFromJson<T>(schema: MessageSchema<T>, text: string, valuesMax = jsonValuesMax): T {
+  const value: JsonValue = text.trim() === '' ? new Map<string, JsonValue>() : parseJson(text, valuesMax);
   return fromValue(schema, value, '');
 }
 
@@ -265,7 +266,7 @@ const bounds: { readonly [Kind in ValueType['kind']]?: readonly [bigint, bigint]
 };
 
 function integer(kind: ValueType['kind'], value: JsonValue, path: string): bigint {
-  const parsed = typeof value === 'string' && /^-?(?:0|[1-9]\d*)$/.test(value) ? BigInt(value) : value;
+  const parsed = typeof value === 'string' && /^-?(?:0|[1-9]\d{0,19})$/.test(value) ? BigInt(value) : value;
   const [min, max] = bounds[kind] ?? [0n, 0n];
   if (typeof parsed !== 'bigint' || parsed < min || parsed > max) {
     throw wrong(path, `an integer from ${min} to ${max}`, value);
@@ -287,12 +288,11 @@ function bytesFromJson(value: JsonValue, path: string): ByteString {
   return bytes;
 }
 
-function enumFromJson(names: readonly string[], value: JsonValue, path: string): string {
-  const name = typeof value === 'bigint' ? names[Number(value)] : value;
-  if (typeof name !== 'string' || !names.includes(name)) {
+function enumFromJson(names: readonly string[], value: JsonValue, path: string): string | number {
+  if (typeof value === 'string' && names.includes(value)) return value;
+  if (typeof value !== 'bigint' || BigInt.asIntN(32, value) !== value)
     throw wrong(path, `one of ${names.join(', ')}`, value);
-  }
-  return name;
+  return names[Number(value)] ?? Number(value);
 }
 
 const shownMax = 40;
@@ -316,23 +316,22 @@ export class JsonError extends Error {
 
 type JsonObject = ReadonlyMap<string, JsonValue>;
 
-/** A number with a fraction or an exponent is a `number`, any other a `bigint`. */
+/** A number with a fraction, an exponent or more digits than 64 bits have is a `number`, any other a `bigint`. */
 type JsonValue = null | boolean | number | bigint | string | readonly JsonValue[] | JsonObject;
 
-/** Deeper texts are refused before they exhaust the stack. */
-const depthMax = 1024;
-
 /** Keeps what JSON.parse loses: integers of 64 bits come out as bigints, whole. Throws JsonError. */
-export function parseJson(text: string): JsonValue {
-  return new Parser(text).document();
+export function parseJson(text: string, valuesMax = Infinity): JsonValue {
+  return new Parser(text, valuesMax).document();
 }
 
 class Parser {
   private readonly text: string;
   private at = 0;
+  private valuesLeft: number;
 
-  constructor(text: string) {
+  constructor(text: string, valuesMax: number) {
     this.text = text;
+    this.valuesLeft = valuesMax;
   }
 
   document(): JsonValue {
@@ -347,7 +346,11 @@ class Parser {
   }
 
   private space(): void {
-    while (this.at < this.text.length && ' \t\n\r'.includes(this.text.charAt(this.at))) this.at++;
+    for (;;) {
+      const code = this.text.charCodeAt(this.at);
+      if (code !== 0x20 && code !== 0x0a && code !== 0x0d && code !== 0x09) return;
+      this.at++;
+    }
   }
 
   private take(character: string): boolean {
@@ -362,7 +365,8 @@ class Parser {
   }
 
   private value(depth: number): JsonValue {
-    if (depth > depthMax) throw this.error(`nested deeper than ${depthMax}`);
+    if (depth > jsonDepthMax) throw this.error(`nested deeper than ${jsonDepthMax}`);
+    if (this.valuesLeft-- === 0) throw this.error('too many values');
     if (this.take('{')) return this.object(depth);
     if (this.take('[')) return this.array(depth);
     if (this.take('"')) return this.string();
@@ -402,33 +406,40 @@ class Parser {
     if (match === null) throw this.error(this.at < this.text.length ? 'expected a value' : 'unexpected end');
     this.at = numberPattern.lastIndex;
     const [digits, fraction] = match;
-    return fraction === '' ? BigInt(digits) : Number(digits);
+    return fraction === '' && digits.length <= integerDigitsMax ? BigInt(digits) : Number(digits);
   }
 
   /** What follows an opening quote. */
   private string(): string {
-    let out = '';
-    for (;;) {
-      const character = this.text.charAt(this.at++);
-      if (character === '"') return out;
-      if (character === '' || character < ' ') {
-        this.at--;
-        throw this.error(character === '' ? 'unexpected end' : 'control character in a string');
-      }
-      out += character === '\\' ? this.escape() : character;
+    const start = this.at;
+    let end = this.text.indexOf('"', start);
+    while (end >= 0 && this.isEscaped(end, start)) end = this.text.indexOf('"', end + 1);
+    if (end < 0) {
+      this.at = this.text.length;
+      throw this.error('unexpected end');
+    }
+    const plain = this.text.slice(start, end);
+    this.at = end + 1;
+    if (!unplain.test(plain)) return plain;
+    try {
+      return JSON.parse(`"${plain}"`) as string;
+    } catch {
+      this.at = start;
+      throw this.error('a control character or an unknown escape in a string');
     }
   }
 
-  private escape(): string {
-    const letter = this.text.charAt(this.at++);
-    const plain = escapes.get(letter);
-    if (plain !== undefined) return plain;
-    const hex = this.text.slice(this.at, this.at + 4);
-    if (letter !== 'u' || !/^[0-9a-fA-F]{4}$/.test(hex)) throw this.error('unknown escape in a string');
-    this.at += 4;
-    return String.fromCharCode(Number.parseInt(hex, 16));
+  /** An odd number of backslashes stands before it. */
+  private isEscaped(quoteAt: number, start: number): boolean {
+    let at = quoteAt;
+    while (at > start && this.text.charCodeAt(at - 1) === backslash) at--;
+    return (quoteAt - at) % 2 === 1;
   }
 }
+
+const backslash = 0x5c;
+// oxlint-disable-next-line no-control-regex
+const unplain = /[\\\u0000-\u001f]/;
 
 const words: readonly (readonly [string, null | boolean])[] = [
   ['null', null],
@@ -436,15 +447,7 @@ const words: readonly (readonly [string, null | boolean])[] = [
   ['false', false],
 ];
 
-const numberPattern = /-?(?:0|[1-9]\d*)((?:\.\d+)?(?:[eE][+-]?\d+)?)/y;
+/** 64 bits with a sign. BigInt takes a time that grows with the square of a text's length: 13 s for 4 MB of digits. */
+const integerDigitsMax = 20;
 
-const escapes: ReadonlyMap<string, string> = new Map([
-  ['"', '"'],
-  ['\\', '\\'],
-  ['/', '/'],
-  ['b', '\b'],
-  ['f', '\f'],
-  ['n', '\n'],
-  ['r', '\r'],
-  ['t', '\t'],
-]);
+const numberPattern = /-?(?:0|[1-9]\d*)((?:\.\d+)?(?:[eE][+-]?\d+)?)/y;

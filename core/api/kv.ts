@@ -154,8 +154,10 @@ const compareFields = {
 interface RawCompare extends Message<typeof compareFields> {}
 type Comparison<Target extends CompareTarget, Operand extends keyof RawCompare> = Pick<
   RawCompare,
-  'result' | 'key' | 'range_end'
-> & { readonly target: Target } & Readonly<Required<Pick<RawCompare, Operand>>>;
+  'key' | 'range_end'
+> & { readonly target: Target; readonly result: CompareResult } & Readonly<
+    Required<Pick<RawCompare, Operand>>
+  >;
 
 /** The key's present field stands left of the operator, the given one right: GREATER means present > given. */
 export type Compare =
@@ -183,8 +185,8 @@ function toCompare(raw: RawCompare): Compare {
   return compared;
 }
 
-function comparedField(raw: RawCompare): Compare {
-  const { result, target, key } = raw;
+function comparedField({ result, target, key, ...raw }: RawCompare): Compare {
+  if (typeof result === 'number' || typeof target === 'number') return unknownCompare(result, target, key);
   switch (target) {
     case 'VERSION':
       return { target, result, key, version: raw.version ?? 0 };
@@ -199,11 +201,31 @@ function comparedField(raw: RawCompare): Compare {
   }
 }
 
+/**
+ * To etcd a target that it does not know is equal to whatever is given, and a result that it does not know holds always, but a value
+ * has to be there. A version, which is 0 for a missing key and never less, can say all of that.
+ */
+function unknownCompare(
+  result: CompareResult | number,
+  target: CompareTarget | number,
+  key: ByteString,
+): Compare {
+  const version = { target: 'VERSION', key } as const;
+  if (typeof result === 'number')
+    return { ...version, result: 'GREATER', version: target === 'VALUE' ? 0 : -1 };
+  return result === 'EQUAL'
+    ? { ...version, result: 'GREATER', version: -1 }
+    : { ...version, result: 'LESS', version: 0 };
+}
+
 export type RequestOp =
   | { readonly kind: 'range'; readonly range: RangeRequest }
   | { readonly kind: 'put'; readonly put: PutRequest }
   | { readonly kind: 'delete_range'; readonly delete_range: DeleteRangeRequest }
   | { readonly kind: 'txn'; readonly txn: TxnRequest };
+
+/** An operation in which nothing is chosen: a put without a key, which nobody does. It is refused in words of its own. */
+export const noOperation: RequestOp = { kind: 'put', put: { key: emptyByteString } };
 
 const requestOpFields = {
   request_range: oneof(message(1, rangeRequest)),
@@ -216,6 +238,7 @@ export const requestOp: MessageSchema<RequestOp> = unionSchema<RequestOp, Messag
   'request',
   requestOpFields,
   (op) => {
+    if (op === noOperation) return {};
     if (op.kind === 'range') return { request_range: op.range };
     if (op.kind === 'put') return { request_put: op.put };
     if (op.kind === 'delete_range') return { request_delete_range: op.delete_range };
@@ -226,7 +249,7 @@ export const requestOp: MessageSchema<RequestOp> = unionSchema<RequestOp, Messag
     if (put !== undefined) return { kind: 'put', put };
     if (delete_range !== undefined) return { kind: 'delete_range', delete_range };
     if (txn !== undefined) return { kind: 'txn', txn };
-    throw new RangeError('none of range, put, delete_range, txn is set');
+    return noOperation;
   },
 );
 
@@ -237,6 +260,16 @@ export const txnRequest = messageSchema('etcdserverpb.TxnRequest', {
   failure: repeated(message(3, requestOp)),
 });
 export interface TxnRequest extends MessageOf<typeof txnRequest> {}
+
+/** The txn and all txns in it, each before those in it. They may be nested however deep, so nothing that walks through them may call itself. */
+export function txnsIn(txn: TxnRequest): readonly TxnRequest[] {
+  const found = [txn];
+  for (const { success, failure } of found) {
+    for (const op of success) if (op.kind === 'txn') found.push(op.txn);
+    for (const op of failure) if (op.kind === 'txn') found.push(op.txn);
+  }
+  return found;
+}
 
 export type ResponseOp =
   | { readonly kind: 'range'; readonly range: RangeResponse }

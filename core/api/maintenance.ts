@@ -19,7 +19,8 @@ import {
 
 export const alarmType = enumSchema('etcdserverpb.AlarmType', ['NONE', 'NOSPACE', 'CORRUPT']);
 const alarmAction = enumSchema('etcdserverpb.AlarmRequest.AlarmAction', ['GET', 'ACTIVATE', 'DEACTIVATE']);
-export type AlarmType = (typeof alarmType.names)[number];
+/** Of an alarm that has no name here: its number. It is kept and told, and has no effect. */
+export type AlarmType = (typeof alarmType.names)[number] | number;
 export type AlarmAction = (typeof alarmAction.names)[number];
 
 export const alarmRequest = messageSchema('etcdserverpb.AlarmRequest', {

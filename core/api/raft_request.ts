@@ -31,6 +31,8 @@ export interface RequestHeader {
   readonly username?: ByteString;
   /** The auth store's revision at admission, re-checked at apply. */
   readonly auth_revision?: number;
+  /** Members of etcd 3.4 may apply it, too, so that all must judge its user's rights as those do. A real etcd has no such field, and skips it. */
+  readonly as34?: boolean;
 }
 
 /** What etcd 3.5 and later put into the log instead of v2 requests (membershippb); etcd 3.4 has none of these. */
@@ -85,6 +87,8 @@ function field<Body>(number: number, name: string, schema: MessageSchema<Body>):
 const legacyIdField = 1;
 const v2Field = 2;
 const headerField = 100;
+/** In the header, far from those that etcd may come to add. */
+const as34Field = 1000;
 
 /** The fields of InternalRaftRequest that hold a request: client requests under their own kinds, and what only members propose. */
 export const raftFields = {
@@ -139,7 +143,7 @@ export interface InternalRaftRequest {
 }
 
 /** A normal entry's data, as far as it is understood. */
-type RaftEntry =
+export type RaftEntry =
   | ({ readonly kind: 'v3' } & InternalRaftRequest)
   /** An etcdserverpb.Request of the v2 store: the data itself, or nested in an InternalRaftRequest. */
   | { readonly kind: 'v2'; readonly bytes: Uint8Array }
@@ -185,6 +189,7 @@ function writeHeader(writer: ProtobufWriter, header: RequestHeader): void {
   writer.varintNonZero(1, header.ID);
   writer.byteStringNonEmpty(2, header.username);
   writer.varintNonZero(3, header.auth_revision ?? 0);
+  writer.varintNonZero(as34Field, header.as34 === true ? 1 : 0);
 }
 
 /**
@@ -232,11 +237,12 @@ function nestedMessage(reader: ProtobufReader): Uint8Array {
 }
 
 function readHeader(reader: ProtobufReader): RequestHeader {
-  const header: { ID: number; username?: ByteString; auth_revision?: number } = { ID: 0 };
+  const header: { -readonly [Field in keyof RequestHeader]: RequestHeader[Field] } = { ID: 0 };
   while (reader.next()) {
     if (reader.field === 1) header.ID = knownId(reader.intClamped());
     else if (reader.field === 2) header.username = reader.byteString();
     else if (reader.field === 3) header.auth_revision = reader.uint();
+    else if (reader.field === as34Field) header.as34 = reader.bool();
     else reader.skip();
   }
   return header;

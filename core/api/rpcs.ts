@@ -5,9 +5,11 @@
  * are unions with a `kind` (or, for Compare, the `target`). Strings of the protocol are byte strings, as keys are: UTF-8, in the order of
  * bytes. What can be said of a request by itself is checked here, too (`validateRequest`).
  */
-import { type ByteString, toText } from '../base/bytes.ts';
-import { txnOperationsMax } from '../limits.ts';
-import { type KeyRange, keyRange, noLease, rangeCovers } from '../store/mvcc/revision.ts';
+import { type ByteString, emptyByteString, toText } from '../base/bytes.ts';
+import { SortedMap } from '../base/sorted_map.ts';
+import { storedNameBytesMax, txnOperationsMax, txnOperationsWithNestedMax, txnRangesMax } from '../limits.ts';
+import { isValidPermission } from '../store/auth/permissions.ts';
+import { coversAny, keyRange, KeySet, noLease } from '../store/mvcc/revision.ts';
 import * as auth from './auth.ts';
 import * as cluster from './cluster.ts';
 import { type ErrorResponse, errors } from './errors.ts';
@@ -20,11 +22,23 @@ import type { MessageOf, MessageSchema } from './schema.ts';
 import * as watch from './watch.ts';
 import type { WatchRequest, WatchResponse } from './watch.ts';
 
+/** What a request needs while auth is on, as in etcd 3.5.36. */
+export type Right =
+  /** Nothing, not even a good token. */
+  | 'nothing'
+  /** To be signed in. */
+  | 'user'
+  /** The role root. */
+  | 'root'
+  /** What `core/server/apply_auth.ts` says of the keys, the lease or the name that it is about; of a watch's keys: `watches.ts`. */
+  | 'depends';
+
 export interface Rpc<Request, Response> {
   /** `/package.Service/Method`, as it stands in gRPC's `:path`. */
   readonly grpcPath: string;
   /** Where the JSON gateway takes it (POST). None: gRPC only. */
   readonly httpPaths: readonly string[];
+  readonly needs: Right;
   readonly request: MessageSchema<Request>;
   readonly response: MessageSchema<Response>;
 }
@@ -32,30 +46,34 @@ export interface Rpc<Request, Response> {
 function rpc<Request, Response>(
   grpcPath: string,
   httpPaths: readonly string[],
+  needs: Right,
   request: MessageSchema<Request>,
   response: MessageSchema<Response>,
 ): Rpc<Request, Response> {
-  return { grpcPath: `/etcdserverpb.${grpcPath}`, httpPaths, request, response };
+  return { grpcPath: `/etcdserverpb.${grpcPath}`, httpPaths, needs, request, response };
 }
 
 export const rpcs = {
   range: rpc<kv.RangeRequest, kv.RangeResponse>(
     'KV/Range',
     ['/v3/kv/range'],
+    'depends',
     kv.rangeRequest,
     kv.rangeResponse,
   ),
-  put: rpc<kv.PutRequest, kv.PutResponse>('KV/Put', ['/v3/kv/put'], kv.putRequest, kv.putResponse),
+  put: rpc<kv.PutRequest, kv.PutResponse>('KV/Put', ['/v3/kv/put'], 'depends', kv.putRequest, kv.putResponse),
   delete_range: rpc<kv.DeleteRangeRequest, kv.DeleteRangeResponse>(
     'KV/DeleteRange',
     ['/v3/kv/deleterange'],
+    'depends',
     kv.deleteRangeRequest,
     kv.deleteRangeResponse,
   ),
-  txn: rpc<kv.TxnRequest, kv.TxnResponse>('KV/Txn', ['/v3/kv/txn'], kv.txnRequest, kv.txnResponse),
+  txn: rpc<kv.TxnRequest, kv.TxnResponse>('KV/Txn', ['/v3/kv/txn'], 'depends', kv.txnRequest, kv.txnResponse),
   compact: rpc<kv.CompactionRequest, kv.CompactionResponse>(
     'KV/Compact',
     ['/v3/kv/compaction'],
+    'root',
     kv.compactionRequest,
     kv.compactionResponse,
   ),
@@ -63,30 +81,35 @@ export const rpcs = {
   lease_grant: rpc<lease.LeaseGrantRequest, lease.LeaseGrantResponse>(
     'Lease/LeaseGrant',
     ['/v3/lease/grant'],
+    'user',
     lease.leaseGrantRequest,
     lease.leaseGrantResponse,
   ),
   lease_revoke: rpc<lease.LeaseRevokeRequest, lease.LeaseRevokeResponse>(
     'Lease/LeaseRevoke',
     ['/v3/lease/revoke', '/v3/kv/lease/revoke'],
+    'depends',
     lease.leaseRevokeRequest,
     lease.leaseRevokeResponse,
   ),
   lease_keep_alive: rpc<lease.LeaseKeepAliveRequest, lease.LeaseKeepAliveResponse>(
     'Lease/LeaseKeepAlive',
     ['/v3/lease/keepalive'],
+    'depends',
     lease.leaseKeepAliveRequest,
     lease.leaseKeepAliveResponse,
   ),
   lease_time_to_live: rpc<lease.LeaseTimeToLiveRequest, lease.LeaseTimeToLiveResponse>(
     'Lease/LeaseTimeToLive',
     ['/v3/lease/timetolive', '/v3/kv/lease/timetolive'],
+    'depends',
     lease.leaseTimeToLiveRequest,
     lease.leaseTimeToLiveResponse,
   ),
   lease_leases: rpc<lease.LeaseLeasesRequest, lease.LeaseLeasesResponse>(
     'Lease/LeaseLeases',
     ['/v3/lease/leases', '/v3/kv/lease/leases'],
+    'depends',
     lease.leaseLeasesRequest,
     lease.leaseLeasesResponse,
   ),
@@ -94,30 +117,35 @@ export const rpcs = {
   member_add: rpc<cluster.MemberAddRequest, cluster.MemberAddResponse>(
     'Cluster/MemberAdd',
     ['/v3/cluster/member/add'],
+    'root',
     cluster.memberAddRequest,
     cluster.memberAddResponse,
   ),
   member_remove: rpc<cluster.MemberRemoveRequest, cluster.MemberRemoveResponse>(
     'Cluster/MemberRemove',
     ['/v3/cluster/member/remove'],
+    'root',
     cluster.memberRemoveRequest,
     cluster.memberRemoveResponse,
   ),
   member_update: rpc<cluster.MemberUpdateRequest, cluster.MemberUpdateResponse>(
     'Cluster/MemberUpdate',
     ['/v3/cluster/member/update'],
+    'root',
     cluster.memberUpdateRequest,
     cluster.memberUpdateResponse,
   ),
   member_list: rpc<cluster.MemberListRequest, cluster.MemberListResponse>(
     'Cluster/MemberList',
     ['/v3/cluster/member/list'],
+    'user',
     cluster.memberListRequest,
     cluster.memberListResponse,
   ),
   member_promote: rpc<cluster.MemberPromoteRequest, cluster.MemberPromoteResponse>(
     'Cluster/MemberPromote',
     ['/v3/cluster/member/promote'],
+    'root',
     cluster.memberPromoteRequest,
     cluster.memberPromoteResponse,
   ),
@@ -125,18 +153,21 @@ export const rpcs = {
   alarm: rpc<maintenance.AlarmRequest, maintenance.AlarmResponse>(
     'Maintenance/Alarm',
     ['/v3/maintenance/alarm'],
+    'depends',
     maintenance.alarmRequest,
     maintenance.alarmResponse,
   ),
   status: rpc<maintenance.StatusRequest, maintenance.StatusResponse>(
     'Maintenance/Status',
     ['/v3/maintenance/status'],
+    'user',
     maintenance.statusRequest,
     maintenance.statusResponse,
   ),
   defragment: rpc<maintenance.DefragmentRequest, maintenance.DefragmentResponse>(
     'Maintenance/Defragment',
     ['/v3/maintenance/defragment'],
+    'root',
     maintenance.defragmentRequest,
     maintenance.defragmentResponse,
   ),
@@ -144,18 +175,21 @@ export const rpcs = {
   hash: rpc<maintenance.HashRequest, maintenance.HashResponse>(
     'Maintenance/Hash',
     ['/v3/maintenance/hash'],
+    'root',
     maintenance.hashRequest,
     maintenance.hashResponse,
   ),
   hash_kv: rpc<maintenance.HashKVRequest, maintenance.HashKVResponse>(
     'Maintenance/HashKV',
     [],
+    'root',
     maintenance.hashKVRequest,
     maintenance.hashKVResponse,
   ),
   move_leader: rpc<maintenance.MoveLeaderRequest, maintenance.MoveLeaderResponse>(
     'Maintenance/MoveLeader',
     ['/v3/maintenance/transfer-leadership'],
+    'root',
     maintenance.moveLeaderRequest,
     maintenance.moveLeaderResponse,
   ),
@@ -163,96 +197,112 @@ export const rpcs = {
   auth_enable: rpc<auth.AuthEnableRequest, auth.AuthEnableResponse>(
     'Auth/AuthEnable',
     ['/v3/auth/enable'],
+    'root',
     auth.authEnableRequest,
     auth.authEnableResponse,
   ),
   auth_disable: rpc<auth.AuthDisableRequest, auth.AuthDisableResponse>(
     'Auth/AuthDisable',
     ['/v3/auth/disable'],
+    'root',
     auth.authDisableRequest,
     auth.authDisableResponse,
   ),
   authenticate: rpc<auth.AuthenticateRequest, auth.AuthenticateResponse>(
     'Auth/Authenticate',
     ['/v3/auth/authenticate'],
+    'nothing',
     auth.authenticateRequest,
     auth.authenticateResponse,
   ),
   user_add: rpc<auth.UserAddRequest, auth.UserAddResponse>(
     'Auth/UserAdd',
     ['/v3/auth/user/add'],
+    'root',
     auth.userAddRequest,
     auth.userAddResponse,
   ),
   user_get: rpc<auth.UserGetRequest, auth.UserGetResponse>(
     'Auth/UserGet',
     ['/v3/auth/user/get'],
+    'depends',
     auth.userGetRequest,
     auth.userGetResponse,
   ),
   user_list: rpc<auth.UserListRequest, auth.UserListResponse>(
     'Auth/UserList',
     ['/v3/auth/user/list'],
+    'root',
     auth.userListRequest,
     auth.userListResponse,
   ),
   user_delete: rpc<auth.UserDeleteRequest, auth.UserDeleteResponse>(
     'Auth/UserDelete',
     ['/v3/auth/user/delete'],
+    'root',
     auth.userDeleteRequest,
     auth.userDeleteResponse,
   ),
   user_change_password: rpc<auth.UserChangePasswordRequest, auth.UserChangePasswordResponse>(
     'Auth/UserChangePassword',
     ['/v3/auth/user/changepw'],
+    'root',
     auth.userChangePasswordRequest,
     auth.userChangePasswordResponse,
   ),
   user_grant_role: rpc<auth.UserGrantRoleRequest, auth.UserGrantRoleResponse>(
     'Auth/UserGrantRole',
     ['/v3/auth/user/grant'],
+    'root',
     auth.userGrantRoleRequest,
     auth.userGrantRoleResponse,
   ),
   user_revoke_role: rpc<auth.UserRevokeRoleRequest, auth.UserRevokeRoleResponse>(
     'Auth/UserRevokeRole',
     ['/v3/auth/user/revoke'],
+    'root',
     auth.userRevokeRoleRequest,
     auth.userRevokeRoleResponse,
   ),
   role_add: rpc<auth.RoleAddRequest, auth.RoleAddResponse>(
     'Auth/RoleAdd',
     ['/v3/auth/role/add'],
+    'root',
     auth.roleAddRequest,
     auth.roleAddResponse,
   ),
   role_get: rpc<auth.RoleGetRequest, auth.RoleGetResponse>(
     'Auth/RoleGet',
     ['/v3/auth/role/get'],
+    'depends',
     auth.roleGetRequest,
     auth.roleGetResponse,
   ),
   role_list: rpc<auth.RoleListRequest, auth.RoleListResponse>(
     'Auth/RoleList',
     ['/v3/auth/role/list'],
+    'root',
     auth.roleListRequest,
     auth.roleListResponse,
   ),
   role_delete: rpc<auth.RoleDeleteRequest, auth.RoleDeleteResponse>(
     'Auth/RoleDelete',
     ['/v3/auth/role/delete'],
+    'root',
     auth.roleDeleteRequest,
     auth.roleDeleteResponse,
   ),
   role_grant_permission: rpc<auth.RoleGrantPermissionRequest, auth.RoleGrantPermissionResponse>(
     'Auth/RoleGrantPermission',
     ['/v3/auth/role/grant'],
+    'root',
     auth.roleGrantPermissionRequest,
     auth.roleGrantPermissionResponse,
   ),
   role_revoke_permission: rpc<auth.RoleRevokePermissionRequest, auth.RoleRevokePermissionResponse>(
     'Auth/RoleRevokePermission',
     ['/v3/auth/role/revoke'],
+    'root',
     auth.roleRevokePermissionRequest,
     auth.roleRevokePermissionResponse,
   ),
@@ -262,6 +312,7 @@ export const rpcs = {
 export const watchRpc: Rpc<WatchRequest, WatchResponse> = rpc(
   'Watch/Watch',
   ['/v3/watch'],
+  'depends',
   watch.watchRequest,
   watch.watchResponse,
 );
@@ -270,6 +321,7 @@ export const watchRpc: Rpc<WatchRequest, WatchResponse> = rpc(
 export const snapshotRpc: Rpc<SnapshotRequest, SnapshotResponse> = rpc(
   'Maintenance/Snapshot',
   ['/v3/maintenance/snapshot'],
+  'root',
   maintenance.snapshotRequest,
   maintenance.snapshotResponse,
 );
@@ -362,20 +414,35 @@ export function validateRequest(
     case 'delete_range':
       return checkOp(request, operationsMax);
     case 'txn':
-      return checkTxn(request.txn, operationsMax) ?? checkDuplicateKeys(request.txn);
+      return (
+        checkTxn(request.txn, operationsMax) ?? checkWhole(request.txn) ?? checkDuplicateKeys(request.txn)
+      );
     case 'member_add':
       return validPeerUrls(request.member_add.peerURLs) ? null : errors.memberBadUrls;
-    case 'role_grant_permission':
+    case 'alarm': {
+      const { action = 'GET', memberID = 0n, alarm = 'NONE' } = request.alarm;
+      const isNone = action === 'ACTIVATE' && memberID === 0n && alarm === 'NONE';
+      return isNone ? errors.alarmNotGiven : null;
+    }
+    case 'user_add':
+      return request.user_add.name.length > storedNameBytesMax ? errors.requestTooLarge : null;
+    case 'role_add':
+      return request.role_add.name.length > storedNameBytesMax ? errors.requestTooLarge : null;
+    case 'role_grant_permission': {
+      const { perm } = request.role_grant_permission;
       // Applying it would end every member of etcd 3.4; 3.5 refuses it.
-      return request.role_grant_permission.perm === undefined ? errors.permissionNotGiven : null;
+      if (perm === undefined) return errors.permissionNotGiven;
+      return isValidPermission(perm) ? null : errors.invalidAuthManagement;
+    }
     default:
       return null;
   }
 }
 
 function checkOp(op: RequestOp, operationsMax: number): ErrorResponse | null {
+  if (op === kv.noOperation) return errors.keyNotFound;
   if (op.kind === 'txn') return checkTxn(op.txn, operationsMax);
-  if (op.kind === 'range') return op.range.key.length === 0 ? errors.emptyKey : null;
+  if (op.kind === 'range') return checkRange(op.range);
   if (op.kind === 'delete_range') return op.delete_range.key.length === 0 ? errors.emptyKey : null;
   const { put } = op;
   if (put.key.length === 0) return errors.emptyKey;
@@ -383,6 +450,12 @@ function checkOp(op: RequestOp, operationsMax: number): ErrorResponse | null {
     return errors.valueProvided;
   if (put.ignore_lease === true && (put.lease ?? noLease) !== noLease) return errors.leaseProvided;
   return null;
+}
+
+/** An unknown order is none, but an order by what is unknown ends every etcd 3.4 that is asked for it; 3.5 refuses it. */
+function checkRange({ key, sort_order, sort_target }: kv.RangeRequest): ErrorResponse | null {
+  if (key.length === 0) return errors.emptyKey;
+  return typeof sort_target === 'number' && typeof sort_order !== 'number' ? errors.invalidSortOption : null;
 }
 
 /**
@@ -402,10 +475,31 @@ function checkTxn(txn: TxnRequest, operationsMax: number): ErrorResponse | null 
   return null;
 }
 
-/** Keys that operations, nested txns included, may put, and ranges that they may delete. */
+/** What etcd does not count, because siblings do not add up. */
+function checkWhole(txn: TxnRequest): ErrorResponse | null {
+  let operations = 0;
+  let ranges = 0;
+  const count = (range_end: ByteString | undefined): void => {
+    if (range_end !== undefined && range_end.length > 0) ranges++;
+  };
+  for (const { compare, success, failure } of kv.txnsIn(txn)) {
+    for (const { range_end } of compare) count(range_end);
+    operations += success.length + failure.length;
+    for (const branch of [success, failure]) {
+      for (const op of branch) {
+        if (op.kind === 'range') count(op.range.range_end);
+        else if (op.kind === 'delete_range') count(op.delete_range.range_end);
+      }
+    }
+  }
+  const isTooMuch = ranges > txnRangesMax || operations > txnOperationsWithNestedMax;
+  return isTooMuch ? errors.tooManyOps : null;
+}
+
+/** Keys that operations, nested txns included, may put, and those that they may delete. */
 interface Footprint {
-  readonly puts: Set<ByteString>;
-  readonly deletes: KeyRange[];
+  readonly puts: SortedMap<ByteString, true>;
+  readonly deletes: KeySet;
 }
 
 /**
@@ -420,43 +514,55 @@ function checkDuplicateKeys(txn: TxnRequest): ErrorResponse | null {
   return distinct ? null : errors.duplicateKey;
 }
 
-/** Null if two operations of the list clash. */
+/** Null if two operations of the list clash. Calls itself for each level of txns, of which `checkTxn` has let few pass. */
 function footprintOf(ops: readonly RequestOp[]): Footprint | null {
-  const all: Footprint = { puts: new Set(), deletes: [] };
+  let all: Footprint = { puts: new SortedMap(), deletes: new KeySet() };
   for (const op of ops) {
-    const footprint = footprintOfOp(op);
-    if (footprint === null || clash(all, footprint)) return null;
-    for (const key of footprint.puts) all.puts.add(key);
-    for (const range of footprint.deletes) all.deletes.push(range);
+    if (op.kind === 'range') continue;
+    if (op.kind === 'put') {
+      const { key } = op.put;
+      if (all.puts.get(key) === true || all.deletes.has(key)) return null;
+      all.puts.set(key, true);
+    } else if (op.kind === 'delete_range') {
+      const range = keyRange(op.delete_range.key, op.delete_range.range_end);
+      if (coversAny(range, all.puts)) return null;
+      all.deletes.add(range);
+    } else {
+      const [success, failure] = [footprintOf(op.txn.success), footprintOf(op.txn.failure)];
+      if (success === null || failure === null) return null;
+      const either = joined(success, failure);
+      if (clash(all, either)) return null;
+      all = joined(all, either);
+    }
   }
   return all;
 }
 
-function footprintOfOp(op: RequestOp): Footprint | null {
-  if (op.kind === 'put') return { puts: new Set([op.put.key]), deletes: [] };
-  if (op.kind === 'range') return { puts: new Set(), deletes: [] };
-  if (op.kind === 'delete_range') {
-    const { key, range_end } = op.delete_range;
-    return { puts: new Set(), deletes: [keyRange(key, range_end)] };
-  }
-  const success = footprintOf(op.txn.success);
-  const failure = footprintOf(op.txn.failure);
-  if (success === null || failure === null) return null;
-  return {
-    puts: new Set([...success.puts, ...failure.puts]),
-    deletes: [...success.deletes, ...failure.deletes],
-  };
+/** Takes both as one. The smaller is added to the larger, so that no key is added more often than its size can double. */
+function joined(a: Footprint, b: Footprint): Footprint {
+  const [small, large] = sizeOf(a) < sizeOf(b) ? [a, b] : [b, a];
+  forEachKey(small.puts, (key) => {
+    large.puts.set(key, true);
+  });
+  for (const range of small.deletes.ranges()) large.deletes.add(range);
+  return large;
 }
 
 function clash(a: Footprint, b: Footprint): boolean {
-  for (const key of b.puts) if (a.puts.has(key)) return true;
-  return deletesAny(a.deletes, b.puts) || deletesAny(b.deletes, a.puts);
+  const [small, large] = sizeOf(a) < sizeOf(b) ? [a, b] : [b, a];
+  let clashes = small.deletes.ranges().some((range) => coversAny(range, large.puts));
+  forEachKey(small.puts, (key) => (clashes ||= large.puts.get(key) === true || large.deletes.has(key)));
+  return clashes;
 }
 
-function deletesAny(deletes: readonly KeyRange[], puts: ReadonlySet<ByteString>): boolean {
-  return deletes.some((range) => {
-    for (const key of puts) if (rangeCovers(range, key)) return true;
-    return false;
+function sizeOf({ puts, deletes }: Footprint): number {
+  return puts.size + deletes.size;
+}
+
+function forEachKey(keys: SortedMap<ByteString, true>, each: (key: ByteString) => void): void {
+  keys.visit(emptyByteString, undefined, (_value, key) => {
+    each(key);
+    return true;
   });
 }
 

@@ -113,10 +113,11 @@ export function enumSchema<const Name extends string>(
   return { enumName, names };
 }
 
+/** A value is a name, or the number of one that has no name here: what it means is for who reads it to say, as in etcd. Mostly nothing. */
 export function enumeration<Name extends string>(
   number: number,
   { enumName, names }: EnumSchema<Name>,
-): Field<Name, false> {
+): Field<Name | number, false> {
   return field(number, { kind: 'enum', enumName, names });
 }
 

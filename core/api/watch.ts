@@ -6,6 +6,7 @@ import {
   bytes,
   enumeration,
   enumSchema,
+  type Field,
   int64,
   type Message,
   message,
@@ -47,7 +48,9 @@ export interface WatchProgressRequest extends MessageOf<typeof watchProgressRequ
 export type WatchRequest =
   | { readonly kind: 'create'; readonly create: WatchCreateRequest }
   | { readonly kind: 'cancel'; readonly cancel: WatchCancelRequest }
-  | { readonly kind: 'progress'; readonly progress: WatchProgressRequest };
+  | { readonly kind: 'progress'; readonly progress: WatchProgressRequest }
+  /** Nothing is chosen: it changes nothing. */
+  | { readonly kind: 'none' };
 
 const watchRequestFields = {
   create_request: oneof(message(1, watchCreateRequest)),
@@ -61,18 +64,19 @@ export const watchRequest = unionSchema<WatchRequest, Message<typeof watchReques
   (request) => {
     if (request.kind === 'create') return { create_request: request.create };
     if (request.kind === 'cancel') return { cancel_request: request.cancel };
-    return { progress_request: request.progress };
+    return request.kind === 'progress' ? { progress_request: request.progress } : {};
   },
   ({ create_request: create, cancel_request: cancel, progress_request: progress }) => {
     if (create !== undefined) return { kind: 'create', create };
     if (cancel !== undefined) return { kind: 'cancel', cancel };
     if (progress !== undefined) return { kind: 'progress', progress };
-    throw new RangeError('none of create_request, cancel_request, progress_request is set');
+    return { kind: 'none' };
   },
 );
 
 export const event = schemaOf<Event>('mvccpb.Event', {
-  type: enumeration(1, eventType),
+  // A server has only these two to tell of.
+  type: enumeration(1, eventType) as Field<EventType, false>,
   kv: message(2, keyValue),
   prev_kv: optional(message(3, keyValue)),
 });

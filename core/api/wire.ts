@@ -5,7 +5,7 @@
  * Requests and answers travel as gRPC carries them: the body alone, since the method says of which kind it is.
  */
 import { type ByteString, emptyByteString } from '../base/bytes.ts';
-import { ProtobufError, ProtobufReader, ProtobufWriter } from '../base/protobuf.ts';
+import { enumNumber, ProtobufError, ProtobufReader, ProtobufWriter } from '../base/protobuf.ts';
 import {
   type ClientRequest,
   type RequestKind,
@@ -21,23 +21,17 @@ import type { WatchRequest, WatchResponse } from './watch.ts';
 /** How the values of one field are written and read, with the field's number and what zero means for it built in. */
 interface ValueCodec {
   write(writer: ProtobufWriter, value: unknown): void;
-  /** `present` is what earlier occurrences of the field gave. */
-  read(reader: ProtobufReader, depth: number, present: unknown): unknown;
+  /** `present` is what earlier occurrences of the field gave. A message in the field has been read: `nested`. */
+  read(reader: ProtobufReader, present: unknown, nested: unknown): unknown;
   /** What a required field is when it is not on the wire. */
   zero(): unknown;
 }
 
-/** A nested message's codec; found late, because messages may contain themselves. */
-interface NestedCodec {
-  readonly encode: (writer: ProtobufWriter, message: unknown) => void;
-  decode(reader: ProtobufReader, depth: number): unknown;
-  zero(): unknown;
-}
-
-type FindNested = (schema: AnySchema) => NestedCodec;
+/** The codec of a field's messages; found late, because messages may contain themselves. */
+type FindNested = () => WireCodec<unknown>;
 
 type Write = (writer: ProtobufWriter, value: unknown) => void;
-type Read = (reader: ProtobufReader, depth: number) => unknown;
+type Read = (reader: ProtobufReader, nested: unknown) => unknown;
 
 interface Single {
   /** Writes the value even if it is zero. */
@@ -47,14 +41,12 @@ interface Single {
   readonly zero: unknown;
 }
 
-function valueCodec(spec: NamedField, findNested: FindNested): ValueCodec {
+function valueCodec(spec: NamedField, findNested: FindNested | null): ValueCodec {
   const single = singleOf(spec, findNested);
   if (spec.repeated) return repeatedOf(spec, single);
-  const { write, read, zero } = single;
-  if (spec.type.kind === 'message') {
-    const { schema } = spec.type;
-    return { write, read, zero: () => findNested(schema()).zero() };
-  }
+  const { write, zero } = single;
+  const read: ValueCodec['read'] = (reader, _present, nested) => single.read(reader, nested);
+  if (findNested !== null) return { write, read, zero: () => findNested().zero() };
   if (spec.presence === 'oneof') return { write, read, zero: () => zero };
   const writeNonZero: Write = (writer, value) => {
     if (value !== zero) write(writer, value);
@@ -69,9 +61,9 @@ function repeatedOf(spec: FieldSpec, { write, read }: Single): ValueCodec {
     write: (writer, values) => {
       for (const value of values as readonly unknown[]) write(writer, value);
     },
-    read: (reader, depth, present) => {
+    read: (reader, present, nested) => {
       const list = (present as unknown[] | undefined) ?? [];
-      list.push(read(reader, depth));
+      list.push(read(reader, nested));
       return list;
     },
     zero,
@@ -80,27 +72,23 @@ function repeatedOf(spec: FieldSpec, { write, read }: Single): ValueCodec {
 
 /** proto3 packs repeated numbers into one field; readers take them one by one, too. */
 function packedEnum(field: number, names: readonly string[]): ValueCodec {
+  const writeNumbers = (writer: ProtobufWriter, values: readonly (string | number)[]): void => {
+    for (const value of values) writer.rawVarint(enumNumber(names, value));
+  };
   return {
     write: (writer, values) => {
-      const list = values as readonly string[];
-      // Fewer than 128 names: each number takes one byte.
-      if (list.length > 0)
-        writer.bytes(
-          field,
-          Uint8Array.from(list, (name) => names.indexOf(name)),
-        );
+      const list = values as readonly (string | number)[];
+      if (list.length > 0) writer.message(field, list, writeNumbers);
     },
-    read: (reader, _depth, present) => [
-      ...((present as readonly string[] | undefined) ?? []),
-      ...reader.packed().map((value) => enumName(names, value, `field ${field}`)),
+    read: (reader, present) => [
+      ...((present as readonly unknown[] | undefined) ?? []),
+      ...reader.enumValues(names),
     ],
     zero: () => [],
   };
 }
 
-function singleOf(spec: NamedField, findNested: FindNested): Single {
-  const { number: field, name } = spec;
-  const { type } = spec;
+function singleOf({ number: field, type }: NamedField, findNested: FindNested | null): Single {
   switch (type.kind) {
     case 'bool':
       return {
@@ -118,7 +106,7 @@ function singleOf(spec: NamedField, findNested: FindNested): Single {
     case 'uint32':
       return {
         write: (writer, value) => writer.varint(field, value as number),
-        read: (reader) => reader.uint(),
+        read: (reader) => reader.uintClamped(),
         zero: 0,
       };
     case 'int64Id':
@@ -143,42 +131,44 @@ function singleOf(spec: NamedField, findNested: FindNested): Single {
     case 'enum': {
       const { names } = type;
       return {
-        write: (writer, value) => writer.varint(field, names.indexOf(value as string)),
-        read: (reader) => enumName(names, reader.intClamped(), name),
+        write: (writer, value) => writer.varint(field, enumNumber(names, value as string | number)),
+        read: (reader) => reader.enumValue(names),
         zero: names[0],
       };
     }
-    case 'message': {
-      let nested: NestedCodec | null = null;
-      const find = (): NestedCodec => (nested ??= findNested(type.schema()));
+    case 'message':
       return {
-        write: (writer, value) => writer.message(field, value, find().encode),
-        read: (reader, depth) => find().decode(reader.message(), depth + 1),
+        write: (writer, value) => writer.message(field, value, (findNested as FindNested)().encode),
+        read: (_reader, nested) => nested,
         zero: null,
       };
-    }
   }
 }
-
-/** The name of an enum value read from the wire. Unknown numbers are refused: guessing would change a request's meaning. */
-function enumName(names: readonly string[], value: number, what: string): string {
-  const name = names[value];
-  if (name === undefined) {
-    throw new ProtobufError(`${what}: expected 0 to ${names.length - 1}, found ${value}`);
-  }
-  return name;
-}
-
-/** Messages nested deeper than this are refused before they exhaust the stack; etcd's limit of operations is far below it. */
-const depthMax = 512;
 
 interface FieldCodec {
   readonly name: string;
   readonly spec: NamedField;
   readonly value: ValueCodec;
+  /** Null for a field that holds no messages. */
+  readonly nested: FindNested | null;
 }
 
-/** How one type of message is written and read. */
+/** A message that is being read. */
+interface Draft {
+  readonly codec: WireCodec<unknown>;
+  readonly reader: ProtobufReader;
+  readonly fields: Record<string, unknown>;
+  /** The member of the oneof that came last. */
+  chosen: string | null;
+  /** The message that it stands in, and in which field. */
+  readonly above: Draft | null;
+  readonly place: FieldCodec | null;
+}
+
+/**
+ * How one type of message is written and read. Reading takes no more stack for messages in messages, since a log may hold txns of any
+ * depth. What is written was admitted or made here, and is never deeper than `txnOperationsMax`.
+ */
 export class WireCodec<T> {
   private readonly schema: MessageSchema<T>;
   private readonly inWireOrder: readonly FieldCodec[];
@@ -189,11 +179,10 @@ export class WireCodec<T> {
 
   constructor(schema: MessageSchema<T>) {
     this.schema = schema;
-    const codecs = schema.fields.map((spec) => ({
-      name: spec.name,
-      spec,
-      value: valueCodec(spec, nestedCodec),
-    }));
+    const codecs = schema.fields.map((spec): FieldCodec => {
+      const nested = nestedIn(spec);
+      return { name: spec.name, spec, value: valueCodec(spec, nested), nested };
+    });
     this.inWireOrder = codecs.toSorted((a, b) => a.spec.number - b.spec.number);
     this.byNumber = new Map(codecs.map((codec) => [codec.spec.number, codec] as const));
     this.required = codecs.filter(({ spec }) => spec.presence === 'required');
@@ -210,25 +199,49 @@ export class WireCodec<T> {
   }
 
   /** Throws ProtobufError on bytes that are no such message. */
-  decode(reader: ProtobufReader, depth = 0): T {
-    if (depth > depthMax) throw new ProtobufError(`${this.schema.name}: nested deeper than ${depthMax}`);
-    const fields = this.zeroFields();
-    let chosen: string | null = null;
+  decode(reader: ProtobufReader): T {
+    let draft = this.begin(reader, null, null);
+    for (;;) {
+      const within = draft.codec.readUpToMessage(draft);
+      if (within?.nested) draft = within.nested().begin(draft.reader.message(), draft, within);
+      else {
+        const message = draft.codec.finish(draft.fields);
+        const { above, place } = draft;
+        if (above === null || place === null) return message as T;
+        const { name, value } = place;
+        above.fields[name] = value.read(above.reader, above.fields[name], message);
+        draft = above;
+      }
+    }
+  }
+
+  private begin(reader: ProtobufReader, above: Draft | null, place: FieldCodec | null): Draft {
+    // An optional message that comes in parts is put together. Of a oneof the last counts, and a required one comes once.
+    const isPart = place !== null && !place.spec.repeated && place.spec.presence === 'optional';
+    const earlier = isPart ? above?.fields[place.name] : undefined;
+    const fields = earlier === undefined ? this.zeroFields() : { ...(earlier as RawMessage) };
+    return { codec: this as WireCodec<unknown>, reader, fields, chosen: null, above, place };
+  }
+
+  /** Reads fields until there is one that holds a message, which is returned, or no more: null. */
+  private readUpToMessage(draft: Draft): FieldCodec | null {
+    const { reader, fields } = draft;
     while (reader.next()) {
       const codec = this.byNumber.get(reader.field);
       if (codec === undefined) {
         reader.skip();
         continue;
       }
-      const { name, spec } = codec;
+      const { name, spec, value, nested } = codec;
       if (spec.presence === 'oneof') {
         // A later member of a oneof replaces an earlier one.
-        if (chosen !== null && chosen !== name) fields[chosen] = undefined;
-        chosen = name;
+        if (draft.chosen !== null && draft.chosen !== name) fields[draft.chosen] = undefined;
+        draft.chosen = name;
       }
-      fields[name] = codec.value.read(reader, depth, fields[name]);
+      if (nested !== null) return codec;
+      fields[name] = value.read(reader, fields[name], null);
     }
-    return this.finish(fields);
+    return null;
   }
 
   /** The message without any field on the wire. */
@@ -265,8 +278,10 @@ export function wireCodec<T>(schema: MessageSchema<T>): WireCodec<T> {
   return made;
 }
 
-function nestedCodec(schema: AnySchema): NestedCodec {
-  return wireCodec(schema as MessageSchema<unknown>);
+function nestedIn({ type }: NamedField): FindNested | null {
+  if (type.kind !== 'message') return null;
+  let found: WireCodec<unknown> | null = null;
+  return () => (found ??= wireCodec(type.schema() as MessageSchema<unknown>));
 }
 
 export function encodeMessage<T>(schema: MessageSchema<T>, value: T): Uint8Array {

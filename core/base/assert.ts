@@ -1,6 +1,6 @@
 /** Thrown when detcd itself is wrong. Bad input from outside is answered with an error, never with this. */
 export class AssertionError extends Error {
-  override readonly name = 'AssertionError';
+  override readonly name: string = 'AssertionError';
 }
 
 /**

@@ -1,15 +1,18 @@
 /** Base64 (RFC 4648) in its two alphabets. What was not written like this is refused. */
-import type { ByteString } from './bytes.ts';
+import { type ByteString, fromBytes } from './bytes.ts';
 
 const common = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789';
 
 interface Alphabet {
   readonly letters: string;
-  readonly valueOf: ReadonlyMap<string, number>;
+  /** By character code; 64: no letter of it. */
+  readonly values: Uint8Array;
 }
 
 function alphabet(letters: string): Alphabet {
-  return { letters, valueOf: new Map(letters.split('').map((letter, value) => [letter, value] as const)) };
+  const values = new Uint8Array(128).fill(64);
+  for (let value = 0; value < letters.length; value++) values[letters.charCodeAt(value)] = value;
+  return { letters, values };
 }
 
 const standard = alphabet(`${common}+/`);
@@ -63,19 +66,20 @@ function encode(bytes: ByteString, { letters }: Alphabet): string {
   return out;
 }
 
-function decode(text: string, { valueOf }: Alphabet, dropsRest = false): ByteString | null {
+function decode(text: string, { values }: Alphabet, dropsRest = false): ByteString | null {
   if (text.length % 4 === 1) return null;
-  let out = '';
+  const bytes = new Uint8Array(Math.floor((text.length * 3) / 4));
+  let size = 0;
   let bits = 0;
   let held = 0;
-  for (const letter of text) {
-    const value = valueOf.get(letter);
-    if (value === undefined) return null;
+  for (let at = 0; at < text.length; at++) {
+    const value = values[text.charCodeAt(at)] ?? 64;
+    if (value === 64) return null;
     held = ((held << 6) | value) & 0xffff;
     bits += 6;
     if (bits < 8) continue;
     bits -= 8;
-    out += String.fromCharCode((held >>> bits) & 0xff);
+    bytes[size++] = (held >>> bits) & 0xff;
   }
-  return dropsRest || (held & ((1 << bits) - 1)) === 0 ? (out as ByteString) : null;
+  return dropsRest || (held & ((1 << bits) - 1)) === 0 ? fromBytes(bytes) : null;
 }

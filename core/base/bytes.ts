@@ -68,6 +68,25 @@ function decodeCodePoint(bytes: ByteString, at: number, first: number, length: n
   return overlong || point > 0x10ffff || (point >= 0xd800 && point <= 0xdfff) ? -1 : point;
 }
 
+/**
+ * What a terminal obeys or does not show as it stands: control characters, what turns the direction of text, separators of lines, and
+ * characters that nobody sees. Joiners are kept: Persian words and many emoji are written with them.
+ */
+const unprintable = /(?![\u200c\u200d])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
+
+/** Text that others wrote, on one line and with nothing in it that a terminal obeys: `\u001b`, which JSON reads back as the same. */
+export function printable(text: string): string {
+  return text.replace(unprintable, escapeUnits);
+}
+
+/** Each half of a character beyond U+FFFF has its own number. */
+function escapeUnits(character: string): string {
+  return character
+    .split('')
+    .map((unit) => `\\u${hexDigits(unit.charCodeAt(0), 4)}`)
+    .join('');
+}
+
 // String.fromCharCode takes its bytes as arguments; engines limit how many.
 const chunkBytes = 8192;
 /** Up to here eight at a time are faster: keys of 12 bytes take 50 instead of 97 ns, values of 100 bytes 290 instead of 350. */
@@ -132,6 +151,21 @@ export function compareNumbers(a: number, b: number): number {
   return a - b;
 }
 
+/** Up to here `sort` costs more for arrays of its own, a kilobyte a call, than for sorting. */
+const fewElements = 10;
+
+/** As `sort`, for a list that mostly has a few elements. */
+export function sortFew<Each>(list: Each[], compare: (a: Each, b: Each) => number): Each[] {
+  if (list.length > fewElements) return list.sort(compare);
+  for (let end = 1; end < list.length; end++) {
+    const each = list[end] as Each;
+    let at = end;
+    for (; at > 0 && compare(list[at - 1] as Each, each) > 0; at--) list[at] = list[at - 1] as Each;
+    list[at] = each;
+  }
+  return list;
+}
+
 // --- numbers as bytes
 
 const twoTo32 = 0x1_0000_0000;
@@ -178,7 +212,10 @@ export function readUint32(bytes: Uint8Array, at: number): number {
 
 /** A 64-bit number. Above 2^53 the low bits are lost: callers compare with a bound far below that. */
 export function readUint64(bytes: Uint8Array, at: number): number {
-  return readUint32(bytes, at + 4) * twoTo32 + readUint32(bytes, at);
+  const high = readUint32(bytes, at + 4);
+  const low = readUint32(bytes, at);
+  // V8 takes a product for a double, and then each object that holds it has a box for it.
+  return high === 0 ? low : high * twoTo32 + low;
 }
 
 export function writeUint16(bytes: Uint8Array, at: number, value: number): void {

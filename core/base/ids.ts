@@ -55,13 +55,19 @@ export class NodeIdTable {
     }
   }
 
-  /** The id for use in raft. */
-  local(foreign: bigint): NodeId {
+  /** The id for use in raft; null if it would have to be remembered. What strangers name is only looked up. */
+  find(foreign: bigint): NodeId | null {
     const known = this.locals.get(foreign);
     if (known !== undefined) return known;
     // A number that was bound to another id is given out like one that is too large.
-    if (foreign < keptBelowBig && !this.foreigns.has(Number(foreign) as NodeId))
-      return nodeId(Number(foreign));
+    const isFree = foreign < keptBelowBig && !this.foreigns.has(Number(foreign) as NodeId);
+    return isFree ? nodeId(Number(foreign)) : null;
+  }
+
+  /** The id for use in raft, remembered from now on. */
+  local(foreign: bigint): NodeId {
+    const known = this.find(foreign);
+    if (known !== null) return known;
     const made = nodeId(localMax - this.locals.size);
     this.locals.set(foreign, made);
     this.foreigns.set(made, foreign);

@@ -30,6 +30,11 @@ export class ProtobufWriter {
 
   /** A bare varint. Negative numbers take ten bytes, as int64 does in protobuf. */
   rawVarint(value: number): void {
+    // Most are: tags, lengths, flags.
+    if ((value & 0x7f) === value && this.length < this.buffer.length) {
+      this.buffer[this.length++] = value;
+      return;
+    }
     if (!Number.isSafeInteger(value))
       throw new AssertionError(`varint: expected an integer within 2^53, got ${value}`);
     this.reserve(10);
@@ -143,6 +148,11 @@ export class ProtobufWriter {
   }
 }
 
+/** The number of an enum's value, which may have come without a name. */
+export function enumNumber(names: readonly string[], value: string | number): number {
+  return typeof value === 'number' ? value : names.indexOf(value);
+}
+
 export function varintSize(value: number): number {
   if (value < 0) return 10;
   let size = 1;
@@ -179,9 +189,11 @@ export class ProtobufReader {
   }
 
   private rawVarint(): number {
-    let value = 0;
-    let scale = 1;
-    for (let i = 0; i < 10; i++) {
+    const first = this.byte();
+    if (first < 0x80) return first;
+    let value = first & 0x7f;
+    let scale = 128;
+    for (let i = 1; i < 10; i++) {
       const byte = this.byte();
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) {
@@ -217,6 +229,16 @@ export class ProtobufReader {
     return Number(wide);
   }
 
+  /** A uint64; one above 2^53 becomes 2^53 - 1. */
+  uintClamped(): number {
+    const start = this.at;
+    const value = this.smallVarint();
+    if (value >= 0) return value;
+    this.at = start;
+    const wide = this.uint64();
+    return wide > BigInt(Number.MAX_SAFE_INTEGER) ? Number.MAX_SAFE_INTEGER : Number(wide);
+  }
+
   /** An int64; one beyond 2^53 either way becomes the nearest number within. */
   intClamped(): number {
     const start = this.at;
@@ -231,9 +253,11 @@ export class ProtobufReader {
   /** A varint below 2^53, -1 if it is larger; without a bigint, which costs many times more. */
   private smallVarint(): number {
     this.expect(0);
-    let value = 0;
-    let scale = 1;
-    for (let i = 0; i < 8; i++) {
+    const first = this.byte();
+    if (first < 0x80) return first;
+    let value = first & 0x7f;
+    let scale = 128;
+    for (let i = 1; i < 8; i++) {
       const byte = this.byte();
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) return value <= Number.MAX_SAFE_INTEGER ? value : -1;
@@ -242,13 +266,28 @@ export class ProtobufReader {
     return -1;
   }
 
-  /** A repeated field of type uint64: all of its numbers if they are packed into one field, as proto3 does, else the next one. */
-  packed(): number[] {
-    if (this.wireType === 0) return [this.uint()];
+  /** An int32, cut from whatever came as Go's generated code does. */
+  private int32(): number {
+    const start = this.at;
+    const value = this.smallVarint();
+    if (value >= 0) return value | 0;
+    this.at = start;
+    return Number(BigInt.asIntN(32, this.uint64()));
+  }
+
+  /** A value of an enum: its name, or the number itself if there is no name for it. */
+  enumValue<Name extends string>(names: readonly Name[]): Name | number {
+    const value = this.int32();
+    return names[value] ?? value;
+  }
+
+  /** The same for a repeated field: all of them if they are packed into one field, as proto3 does, else the next one. */
+  enumValues<Name extends string>(names: readonly Name[]): (Name | number)[] {
+    if (this.wireType === 0) return [this.enumValue(names)];
     const inner = this.message();
-    const numbers: number[] = [];
-    while (inner.at < inner.end) numbers.push(inner.rawVarint());
-    return numbers;
+    const values: (Name | number)[] = [];
+    while (inner.at < inner.end) values.push(inner.enumValue(names));
+    return values;
   }
 
   /** All 64 bits, for ids of foreign programs. */
@@ -270,8 +309,9 @@ export class ProtobufReader {
     throw new ProtobufError(`varint longer than ten bytes at byte ${this.at}`);
   }
 
+  /** Any number but 0 is true. */
   bool(): boolean {
-    return this.uint() !== 0;
+    return this.uintClamped() !== 0;
   }
 
   /** A view of the field's bytes, not a copy. */
@@ -307,7 +347,18 @@ export class ProtobufReader {
     else if (this.wireType === 2) this.delimited();
     else if (this.wireType === 1) this.advance(8);
     else if (this.wireType === 5) this.advance(4);
+    else if (this.wireType === 3) this.skipGroup();
     else throw new ProtobufError(`field ${this.field}: unknown wire type ${this.wireType}`);
+  }
+
+  /** What an older protobuf had instead of nested messages: fields between two tags. */
+  private skipGroup(): void {
+    for (let depth = 1; depth > 0;) {
+      if (!this.next()) throw new ProtobufError(`field ${this.field}: unexpected end of group`);
+      if (this.wireType === 3) depth++;
+      else if (this.wireType === 4) depth--;
+      else this.skip();
+    }
   }
 
   private advance(bytes: number): void {

@@ -27,6 +27,16 @@ export class SortedMap<Key extends string, Value> {
     return this.tree.delete(key);
   }
 
+  /** The pair with the highest key that is not above `key`. */
+  floor(key: Key): readonly [Key, Value] | undefined {
+    return this.tree.getPairOrNextLower(key);
+  }
+
+  /** The pair with the lowest key that is not below `key`. */
+  ceiling(key: Key): readonly [Key, Value] | undefined {
+    return this.tree.getPairOrNextHigher(key);
+  }
+
   /**
    * Visits keys in [low, high), ascending; `high` undefined means no end. The visitor returns false to stop, and must not
    * change the map.

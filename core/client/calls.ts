@@ -288,6 +288,8 @@ const tokenErrors = new Set(
  */
 export function reactionTo(request: ClientRequest, error: ErrorResponse): Reaction {
   if (tokenErrors.has(error.message)) return 'signIn';
+  // Of the cluster, not of who says it: every member would say the same.
+  if (error.message === errors.unhealthy.message) return 'giveUp';
   if (error.code !== grpcCodes.UNAVAILABLE) return 'giveUp';
   return isRepeatable(request) || outcomeOf(error) === 'not-applied' ? 'elsewhere' : 'giveUp';
 }

@@ -6,7 +6,9 @@
 import type { ClientRequest, ClientResponse } from '../api/rpcs.ts';
 import type { WatchResponse } from '../api/watch.ts';
 import type { NodeId, RequestId } from '../base/ids.ts';
+import { watchWindow } from '../limits.ts';
 import type { StreamId, Token } from '../ports.ts';
+import type { LeaseId } from '../store/mvcc/revision.ts';
 import type { CallOptions, Effect, Outcome } from './api.ts';
 import {
   Balancer,
@@ -30,6 +32,8 @@ export interface ClientOptions {
   readonly balancing?: Balancing;
   /** How long a call may take, with all that is tried again. */
   readonly timeoutMs: number;
+  /** Answers of a watch stream that may be on their way. */
+  readonly watchWindow?: number;
 }
 
 /** What became of an effect at once: its answer, or the name under which its script will be resumed. */
@@ -64,7 +68,11 @@ export class Client {
       timeoutMs,
       onDone: (call, request, by, outcome) => this.onDone(call, request, by, outcome),
     });
-    this.watches = new Watches({ ...shared, renewToken: () => this.calls.renewToken() });
+    this.watches = new Watches({
+      ...shared,
+      window: options.watchWindow ?? watchWindow,
+      renewToken: () => this.calls.renewToken(),
+    });
     this.keepers = new Keepers(ports, timers, this.calls);
   }
 
@@ -133,6 +141,11 @@ export class Client {
     const wait = this.nextWait++;
     this.waits.set(this.calls.begin(request, options, { kind: 'script' }), wait);
     return { done: false, wait };
+  }
+
+  /** Until when the lease certainly lasts, as far as this client knows. */
+  keptUntilNs(lease: LeaseId): number {
+    return this.keepers.keptUntilNs(lease);
   }
 
   /** No more renewals: leases that nobody revokes end when their time is up. */

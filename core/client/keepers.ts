@@ -68,6 +68,15 @@ export class Keepers {
     return this.keepers.get(id)?.state ?? { kind: 'stopped' };
   }
 
+  /** Until when a lease certainly lasts, as far as its keepers know; -Infinity: none of them knows. */
+  keptUntilNs(lease: LeaseId): number {
+    const known = [...this.keepers.values()].filter((keeper) => keeper.lease === lease);
+    return known.reduce(
+      (most, { state }) => (state.kind === 'kept' ? Math.max(most, state.untilNs) : most),
+      -Infinity,
+    );
+  }
+
   /** The state if nothing is kept any more; else null, and `wait` is resumed when that is so, or with null when the time is up. */
   lost(id: KeeperId, timeoutNs: number, wait: WaitId): KeeperState | null {
     const keeper = this.keepers.get(id);

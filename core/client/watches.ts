@@ -15,7 +15,7 @@ import type { WatchResponse } from '../api/watch.ts';
 import { assert } from '../base/assert.ts';
 import { fromText, toText } from '../base/bytes.ts';
 import type { NodeId } from '../base/ids.ts';
-import { nsPerMs, watchReopenMaxMs, watchReopenMinMs, watchWindow } from '../limits.ts';
+import { nsPerMs, watchReopenMaxMs, watchReopenMinMs } from '../limits.ts';
 import type { StreamId, Token } from '../ports.ts';
 import { type Event, noWatchId, type WatchCreateRequest } from '../store/watch/messages.ts';
 import type { WatchAnswer, WatchId, WatchOptions } from './api.ts';
@@ -36,6 +36,8 @@ interface WatchesParts {
   readonly timers: Timers;
   readonly balancer: Balancer<NodeId>;
   readonly signIn: SignIn;
+  /** Answers that may be on their way. */
+  readonly window: number;
   /** Gets a new token; then `onRenewed`. */
   readonly renewToken: () => void;
 }
@@ -120,9 +122,9 @@ export class Watches {
   // --- the stream
 
   private open(): void {
-    const { ports, balancer, signIn } = this.parts;
+    const { ports, balancer, signIn, window } = this.parts;
     const endpoint = balancer.pick();
-    const id = ports.openStream(endpoint, watchWindow, signIn.token);
+    const id = ports.openStream(endpoint, window, signIn.token);
     this.stream = { id, endpoint, taken: 0, creating: [] };
     for (const watch of this.live()) this.create(this.stream, watch);
   }
@@ -170,7 +172,7 @@ export class Watches {
     if (stream?.id !== id) return;
     this.failures = 0;
     stream.taken++;
-    if (stream.taken >= watchWindow / 2) {
+    if (stream.taken >= this.parts.window / 2) {
       this.parts.ports.takeStream(id, stream.taken);
       stream.taken = 0;
     }

@@ -3,9 +3,10 @@
  *
  * Term and index name an entry: no two entries with the same pair differ, anywhere (log matching, Raft paper 5.3).
  */
-import { emptyBytes, fromBytes, toText } from '../base/bytes.ts';
+import { emptyBytes, equalBytes, fromBytes, toText } from '../base/bytes.ts';
 import { type NodeId, noNode } from '../base/ids.ts';
 import { varintSize } from '../base/protobuf.ts';
+import { sharedEntries, sharedEntryBytesMax } from '../limits.ts';
 
 /** What an entry's data holds; the numbers are raftpb's. */
 export const EntryType = { normal: 0, confChange: 1, confChangeV2: 2 } as const;
@@ -28,6 +29,38 @@ export function makeEntry(
   data: Uint8Array = emptyBytes,
 ): Entry {
   return { term, index, type, data };
+}
+
+/**
+ * What follows from an entry and nothing else, worked out once for all who have that entry: the members of a simulated cluster write
+ * and apply the same ones within moments. Who has other bytes, from a damaged disk or by a bug, gets a result of its own. Results are
+ * shared, so nobody may change one.
+ */
+export class SharedByEntry<Value> {
+  private readonly derive: (entry: Entry) => Value;
+  private readonly entries: (Entry | undefined)[] = new Array<undefined>(sharedEntries).fill(undefined);
+  private readonly values: Value[] = [];
+
+  constructor(derive: (entry: Entry) => Value) {
+    this.derive = derive;
+  }
+
+  of(entry: Entry): Value {
+    const slot = entry.index % sharedEntries;
+    const known = this.entries[slot];
+    if (known !== undefined && isSameEntry(known, entry)) return this.values[slot] as Value;
+    const value = this.derive(entry);
+    if (entry.data.length > sharedEntryBytesMax) return value;
+    this.entries[slot] = entry;
+    this.values[slot] = value;
+    return value;
+  }
+}
+
+/** Members that share their memory have the very same object; where messages travel as bytes, each has its own. */
+function isSameEntry(a: Entry, b: Entry): boolean {
+  if (a === b) return true;
+  return a.index === b.index && a.term === b.term && a.type === b.type && equalBytes(a.data, b.data);
 }
 
 /** What a node must have on disk besides its log before it answers (Raft paper, figure 2: persistent state). */

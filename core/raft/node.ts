@@ -90,6 +90,16 @@ export class RawNode {
     return leaderOf(this.raft);
   }
 
+  /** To whom this leader hands over; 0: to nobody. */
+  get transferee(): NodeId {
+    const { role } = this.raft;
+    return role.kind === 'leader' ? role.transferee : noNode;
+  }
+
+  get configuration(): Configuration {
+    return this.raft.config;
+  }
+
   get commitIndex(): number {
     return this.raft.raftLog.committed;
   }

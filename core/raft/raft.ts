@@ -55,6 +55,8 @@ export interface Raft {
   /** Messages that promise something: they may leave only when the state above is on disk. */
   messagesAfterAppend: Message[];
   readStates: ReadState[];
+  /** The most appends that were ever unanswered to one follower: whoever watches that queue need not look at all followers. */
+  inflightsMost: number;
 }
 
 /** The answer to a read: the state machine may serve it once it has applied `index`. */
@@ -133,6 +135,7 @@ export function makeRaft(config: Config): Raft {
     messages: [],
     messagesAfterAppend: [],
     readStates: [],
+    inflightsMost: 0,
   };
   if (!isEmptyHardState(hardState)) loadHardState(raft, hardState);
   if (settings.appliedIndex > 0) markApplied(raftLog, settings.appliedIndex, 0);

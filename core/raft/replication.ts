@@ -173,6 +173,7 @@ export function maybeSendAppend(raft: Raft, progress: Progress, evenEmpty: boole
   if (entries.length === 0 && !evenEmpty) return false;
   send(raft, makeApp(progress.id, raft.id, raft.term, prevTerm, prevIndex, entries, raftLog.committed));
   sentEntries(progress, entries.length, payloadBytes(entries));
+  if (progress.inflights.count > raft.inflightsMost) raft.inflightsMost = progress.inflights.count;
   progress.sentCommit = raftLog.committed;
   return true;
 }

@@ -22,8 +22,9 @@ import {
   refuseVote,
   startCampaign,
 } from './election.ts';
-import type { RaftError } from './log.ts';
+import { lastIndex, type RaftError } from './log.ts';
 import {
+  type AppMessage,
   makeAppResp,
   makePlain,
   makeProp,
@@ -332,4 +333,49 @@ function tickLeader(raft: Raft): void {
   if (leader === null || raft.heartbeatElapsed < heartbeatTicks) return;
   raft.heartbeatElapsed = 0;
   broadcastHeartbeat(raft, leader);
+}
+
+/**
+ * Terms grow by one with an election: no member can be this far ahead of another, unless it was alone for a year. Whoever forges terms needs as many
+ * messages as can't be sent in hours to come to the last one that there is.
+ */
+const termStepMax = 2 ** 25;
+
+/**
+ * Why a message that came over a network can't be true, whoever sent it; null if it can. What its entries and snapshots hold is not looked at: raft
+ * doesn't know. Raft believes its peers, and stops where what they
+ * say contradicts what it knows; whoever reaches a member's address must not be able to say such things.
+ */
+export function untruthOf(raft: Raft, message: Message): string | null {
+  const { type, from, to, term } = message;
+  const last = lastIndex(raft.raftLog);
+  if (to !== raft.id) return 'it is for another member';
+  if (from === raft.id || from === noNode) return 'it comes from nobody else';
+  const hasTerm = type !== MessageType.prop && type !== MessageType.readIndex;
+  if (hasTerm !== term > 0) return `term ${term} in a message of type ${messageTypeName(type)}`;
+  if (term > raft.term + termStepMax) return `term ${term}, which no election can have reached`;
+  if (type === MessageType.app) return untruthOfPlaces(message);
+  if (type === MessageType.prop) return message.entries.length === 0 ? 'a proposal of nothing' : null;
+  if (type === MessageType.snap) {
+    const { index, term: ofSnapshot, confState } = message.snapshot.metadata;
+    if (index === 0 || confState.voters.length === 0) return 'a snapshot of nothing';
+    return ofSnapshot > term ? `a snapshot of term ${ofSnapshot} in term ${term}` : null;
+  }
+  if (type === MessageType.appResp && !message.reject && message.index > last) {
+    return `it has entry ${message.index}, and the last one is ${last}`;
+  }
+  if (type === MessageType.heartbeat && message.commit > last) {
+    return `entry ${message.commit} is committed, and known to be here, where the last one is ${last}`;
+  }
+  return null;
+}
+
+function untruthOfPlaces({ entries, index, logTerm, term }: AppMessage): string | null {
+  let before = logTerm;
+  for (const [i, entry] of entries.entries()) {
+    if (entry.index !== index + 1 + i) return `entry ${entry.index} where ${index + 1 + i} belongs`;
+    if (entry.term < before) return `entry ${entry.index} of term ${entry.term} behind one of term ${before}`;
+    before = entry.term;
+  }
+  return before > term ? `an entry of term ${before} in term ${term}` : null;
 }

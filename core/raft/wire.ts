@@ -398,7 +398,9 @@ function readField(reader: ProtobufReader, raw: RawMessage, ids: Ids): void {
       raw.index = reader.uint();
       break;
     case 7:
-      raw.entries.push(readEntry(reader.message()));
+      // Mostly one: a literal has room for it, an empty array that is pushed to makes room for 17.
+      if (raw.entries.length === 0) raw.entries = [readEntry(reader.message())];
+      else raw.entries.push(readEntry(reader.message()));
       break;
     case 8:
       raw.commit = reader.uint();
@@ -426,9 +428,9 @@ function readField(reader: ProtobufReader, raw: RawMessage, ids: Ids): void {
   }
 }
 
-/** Who sends or receives: a member, or the own disk or state machine, whose ids are below 0. */
+/** Who sends or receives: a member, or the own disk or state machine, whose ids are below 0. Nobody, if it was never heard of. */
 function readEnd(reader: ProtobufReader, ids: Ids): NodeId {
-  return ids === null ? (reader.int() as NodeId) : ids.read(reader);
+  return ids === null ? (reader.int() as NodeId) : (ids.find(reader.uint64()) ?? noNode);
 }
 
 function readContextOf(raw: RawMessage): ByteString {

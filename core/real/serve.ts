@@ -14,7 +14,7 @@ import type { TlsOptions } from 'node:tls';
 import type { Server } from '@grpc/grpc-js';
 import { noNode } from '../base/ids.ts';
 import { nsPerSecond } from '../limits.ts';
-import type { Clock } from '../ports.ts';
+import { type Clock, DiskError } from '../ports.ts';
 import { JwtTokens, SimpleTokens, type TokenProvider } from '../store/auth/tokens.ts';
 import { ConfigError, reasonOf } from './config/errors.ts';
 import { type JoinedCluster, memberConfigOf } from './config/member_config.ts';
@@ -27,21 +27,25 @@ import {
   memberMethods,
   newGrpcServer,
 } from './faces/grpc.ts';
-import { Gateway, HttpFace } from './faces/http.ts';
+import { Gateway, HttpFace, Origins } from './faces/http.ts';
 import { ClientFace } from './faces/listener.ts';
 import { LockGateway, lockMethods } from './faces/lock.ts';
-import { addHostFigures, MemberMetrics } from './faces/metrics.ts';
+import { addHostFigures, addProcessFigures, MemberMetrics } from './faces/metrics.ts';
 import { V2Face } from './faces/v2.ts';
 import { DataLock } from './host/data_lock.ts';
 import { ReadOnlyDisk } from './host/disk.ts';
 import { MemberHost } from './host/member_host.ts';
 import { NoPeers, type PeerTransport } from './host/network.ts';
 import { LineLog, systemRandom } from './host/ports.ts';
+import { withWayOn } from './host/way_on.ts';
 import { joinedCluster } from './peers/join.ts';
 import { newRaftHttp, peerTlsOf, type RaftHttp } from './peers/raft_http.ts';
 import { Passwords } from './security/passwords.ts';
+import { isStrangers, placedReason } from './security/strangers.ts';
 import { tlsOptions } from './security/tls.ts';
 import { CertificateNames, jwtSigner } from './security/tokens.ts';
+
+export { isStrangers, placedReason };
 
 /** How often it is looked whether the member can serve yet. */
 const readyPollMs = 10;
@@ -102,11 +106,17 @@ export async function serve(config: ServeConfig, options: ServeOptions): Promise
   let face: ClientFace | null = null;
   let peers: RaftHttp | null = null;
   try {
-    const { clientTls, listenClientUrls, dataDirectory } = config;
-    const tls = await tlsOptions(clientTls, listenClientUrls, dataDirectory, 'client');
+    const { clientTls, listenClientUrls, listenMetricsUrls, dataDirectory } = config;
+    const tls = await tlsOptions(
+      clientTls,
+      [...listenClientUrls, ...listenMetricsUrls],
+      dataDirectory,
+      'client',
+    );
     let failure = '';
     let isServing = false;
     const metrics = new MemberMetrics(config.metrics === 'extensive');
+    addProcessFigures(metrics);
     let names: CertificateNames | null = null;
     const disk = new ReadOnlyDisk(dataDirectory);
     const peerTls = await peerTlsOf(config);
@@ -126,7 +136,7 @@ export async function serve(config: ServeConfig, options: ServeOptions): Promise
       onSync: (path, seconds) => metrics.onSync(path, seconds),
       onFailed: (reason) => {
         failure = reason;
-        if (isServing) options.onFailed(reason);
+        if (isServing) options.onFailed(withWayOn(reason, config, disk));
       },
       tokens: (clock) => (names = new CertificateNames(tokens(clock))),
       passwords: new Passwords(config.bcryptCost),
@@ -135,11 +145,11 @@ export async function serve(config: ServeConfig, options: ServeOptions): Promise
     monitor = new LeaderMonitor(host.member, member.electionTicks * member.heartbeatIntervalMs);
     const credentials = new Credentials(clientTls.clientCertAuth ? names : null);
     face = clientFace(config, { host, metrics, credentials, monitor, tls });
-    await face.listen(listenClientUrls);
+    await face.listen(listenClientUrls, listenMetricsUrls);
     log.line('info', `etcdserver: name = ${config.name}`);
     log.line('info', `etcdserver: data dir = ${dataDirectory}`);
     await host.start();
-    if (host.member.failed) throw new ConfigError(failure);
+    if (host.isOver) throw new ConfigError(failure);
     isServing = true;
     addHostFigures(metrics, host, monitor);
     lock.lockDatabase();
@@ -150,7 +160,8 @@ export async function serve(config: ServeConfig, options: ServeOptions): Promise
     monitor?.stop();
     await Promise.all([host?.stop(), face?.close(0), peers?.stop()]);
     lock.release();
-    throw error;
+    if (!(error instanceof ConfigError || error instanceof DiskError)) throw error;
+    throw new ConfigError(withWayOn(error.message, config, new ReadOnlyDisk(config.dataDirectory)));
   }
 }
 
@@ -179,17 +190,18 @@ function clientFace(
   },
 ): ClientFace {
   const { host, metrics, credentials, monitor, tls } = parts;
-  const grpc: Server = newGrpcServer();
+  const grpc: Server = newGrpcServer(config.streamsMax);
   const methods = [...memberMethods(host, credentials, monitor), ...lockMethods(host, credentials)];
   addMethods(grpc, methods, metrics);
   addInformation(grpc, methods, host.log);
   const http = new HttpFace({
     host,
+    origins: new Origins(config.cors, config.hostWhitelist),
     gateway: new Gateway(host, credentials, new LockGateway(host)),
     metrics,
     v2: config.enableV2 ? new V2Face(host) : null,
   });
-  return new ClientFace(grpc, http, tls);
+  return new ClientFace(grpc, http, tls, host.log);
 }
 
 /** The line that scripts wait for, in etcd's words: there is a leader, and this member is known to the cluster. */
@@ -199,10 +211,8 @@ async function logReadiness(host: MemberHost, config: ServeConfig): Promise<void
     host.state !== null &&
     host.state.membership.version !== null &&
     host.state.membership.get(host.config.id)?.name === config.name;
-  while (!isReady()) {
-    if (host.isOver) return;
-    await new Promise((resolve) => setTimeout(resolve, readyPollMs));
-  }
+  while (!isReady() && !host.isOver) await new Promise((resolve) => setTimeout(resolve, readyPollMs));
+  if (host.isOver) return;
   host.log.line('info', 'embed: ready to serve client requests');
   for (const { isSecure, text } of config.listenClientUrls) {
     const address = text.replace(/^https?:\/\//, '');

@@ -10,10 +10,11 @@
  *     backend           5         4 and 5 are in it already: their keys, leases and users are not changed twice
  */
 import { type ErrorResponse, errors } from '../api/errors.ts';
-import type { PutRequest, RequestOp, TxnRequest } from '../api/kv.ts';
+import { type PutRequest, type RequestOp, type TxnRequest, txnsIn } from '../api/kv.ts';
 import type { AlarmRequest } from '../api/maintenance.ts';
 import {
   type InternalRaftRequest,
+  type RaftEntry,
   type RaftRequest,
   readRaftEntry,
   type RequestHeader,
@@ -24,29 +25,50 @@ import {
   isAuthRequest,
   isRequestOp,
   revisionHeader,
+  validateRequest,
 } from '../api/rpcs.ts';
 import { assertDefined, AssertionError } from '../base/assert.ts';
 import type { ByteString } from '../base/bytes.ts';
 import { noNode } from '../base/ids.ts';
-import type { Clock, Failpoint } from '../ports.ts';
-import { type ConfState, emptyConfState, type Entry, EntryType } from '../raft/entry.ts';
-import { type ConfChange, isV2 } from '../raft/membership.ts';
+import { ProtobufError } from '../base/protobuf.ts';
+import { v2PathCostMax } from '../limits.ts';
+import { type Clock, DiskError, type Failpoint, FailpointCrash } from '../ports.ts';
+import { type ConfState, emptyConfState, type Entry, EntryType, SharedByEntry } from '../raft/entry.ts';
+import { type ConfChange, ConfChangeType, isV2, makeConfChange } from '../raft/membership.ts';
+import { type Message, MessageType } from '../raft/message.ts';
 import type { RawNode } from '../raft/node.ts';
 import { confChangeOf } from '../raft/wire.ts';
 import type { AppliedPosition } from '../storage/backend/backend.ts';
+import { BackendError } from '../storage/backend/page.ts';
+import { SnapError } from '../storage/snap/snapshotter.ts';
 import { WalError } from '../storage/wal/record.ts';
 import type { AuthInfo } from '../store/auth/tokens.ts';
-import type { LeaseId } from '../store/mvcc/revision.ts';
+import type { Lessor } from '../store/lease/lessor.ts';
+import { type LeaseId, MvccError } from '../store/mvcc/revision.ts';
+import { V2SnapshotError } from '../store/v2/json.ts';
 import { membershipWriteOf, parseAttributes } from '../store/v2/membership_keys.ts';
 import { applyV2, decodeV2Request, type V2Request } from '../store/v2/request.ts';
-import { applyAuthRequest, checkAuth } from './apply_auth.ts';
+import { V2Store } from '../store/v2/store.ts';
+import { cleanPath } from '../store/v2/tree.ts';
+import { applyAuthRequest, checkAuth, checkCommitted } from './apply_auth.ts';
 import { applyRequest } from './apply_kv.ts';
 import { walDirectory } from './boot.ts';
 import type { FailpointSite, MemberConfig } from './config.ts';
 import type { MemberObserver } from './observer.ts';
 import type { Proposer, V3Waiter, Waiter } from './pending.ts';
 import type { EtcdPorts } from './ports.ts';
-import { BackendSink, type MembershipError, type MembershipSink, type MemberState, V2Sink } from './state.ts';
+import {
+  BackendSink,
+  Membership,
+  type MembershipError,
+  type MembershipSink,
+  type MemberState,
+  readTree,
+  V2Sink,
+} from './state.ts';
+
+/** What entries ask for, read once for all members. */
+const requests = new SharedByEntry(({ data }) => readRaftEntry(data));
 
 /** The member whose state it is, and what it does about what was applied. */
 export interface ApplierHost {
@@ -85,6 +107,8 @@ export class Applier {
   private readonly failpoint: Failpoint<FailpointSite>;
   /** Only with the planted bug: a change of auth is saved without the position that it was made at (etcd issue 11651). */
   private readonly forgetsPlace: boolean;
+  /** Data of entries that came over a network and were read then: to read a large one takes as long as to write it. */
+  private readonly known = new WeakMap<Uint8Array, RaftEntry>();
 
   constructor(host: ApplierHost) {
     const { state, config } = host;
@@ -119,13 +143,30 @@ export class Applier {
       this.failpoint(
         entry.type === EntryType.normal ? 'beforeApplyOneEntryNormal' : 'beforeApplyOneConfChange',
       );
-      if (entry.type !== EntryType.normal) this.applyConfChange(entry, isNew);
-      else if (entry.data.length > 0) this.applyNormal(entry, isNew);
-      else this.host.onTermOpened(entry.term);
+      try {
+        this.applyOne(entry, isNew);
+      } catch (error) {
+        throw isOfTheDisk(error) || error instanceof FailpointCrash ? error : new ApplyError(entry, error);
+      }
       if (!isNew) continue;
       if (!this.forgetsPlace || !isAuthChange(entry)) consistentIndex.settle();
       this.observer?.onApply(entry, store.currentRevision, store.digest);
     }
+  }
+
+  private applyOne(entry: Entry, isNew: boolean): void {
+    if (this.host.config.skippedEntries.has(entry.index)) this.skip(entry);
+    else if (entry.type !== EntryType.normal) this.applyConfChange(entry, isNew);
+    else if (entry.data.length > 0) this.applyNormal(entry, isNew);
+    else this.host.onTermOpened(entry.term);
+  }
+
+  private skip(entry: Entry): void {
+    const text = `${entryName(entry)} is passed over, as --skip-entry asks: from here on this member's data may differ from the others'`;
+    this.host.ports.log.line('warning', text);
+    // Raft waits for every change in its log; one of node 0 changes nothing.
+    if (entry.type !== EntryType.normal)
+      this.confState = this.node.applyConfChange(makeConfChange(ConfChangeType.addNode, noNode));
   }
 
   /** What a leader has in its own term it has proposed since its start: the backend can't have applied that before. */
@@ -167,8 +208,42 @@ export class Applier {
     backend.unlock();
   }
 
+  /**
+   * What no member could read when it applies it, in words; null if there is nothing. Ask it of messages that come over a network, before raft has
+   * them: in a log or a snapshot it would end every member, at every start again. It can't come from a member, whatever that one runs.
+   */
+  unreadablePart(message: Message): string | null {
+    const { type } = message;
+    try {
+      if (type === MessageType.snap)
+        readTree(message.snapshot, new V2Store(), new Membership(this.state.ids));
+      if (type === MessageType.prop || type === MessageType.app)
+        for (const entry of message.entries) this.readAhead(entry);
+      return null;
+    } catch (error) {
+      const isKnown =
+        error instanceof ProtobufError || error instanceof V2SnapshotError || error instanceof SyntaxError;
+      if (!isKnown) throw error;
+      return `nobody can read what is in it: ${error.message}`;
+    }
+  }
+
+  private readAhead(entry: Entry): void {
+    const { ids } = this.state;
+    if (entry.type === EntryType.confChangeV2) throw new ProtobufError('a change of several members at once');
+    if (entry.type === EntryType.confChange)
+      new Membership(ids).check(confChangeOf(entry, ids) as ConfChange);
+    else if (entry.data.length > 0) {
+      const read = readRaftEntry(entry.data);
+      checkReadable(read);
+      this.known.set(entry.data, read);
+    }
+  }
+
   private applyNormal(entry: Entry, isNew: boolean): void {
-    const read = readRaftEntry(entry.data);
+    const read = this.known.get(entry.data) ?? requests.of(entry);
+    // Entries stay in memory for a while: not twice.
+    this.known.delete(entry.data);
     if (read.kind === 'v2') this.applyV2(decodeV2Request(read.bytes), isNew);
     else if (isNew && read.kind === 'v3') this.applyV3(entry, read);
   }
@@ -197,7 +272,7 @@ export class Applier {
     if (request.kind === 'range' && waiter === undefined) return;
     const growth = growthBytes(request);
     const fits = growth === 0 || state.backend.sizeBytes + growth < this.quotaBytes;
-    const at = { index: entry.index, nowNs: this.clock.nowNs() };
+    const at = { index: entry.index, nowNs: this.clock.nowNs(), isAwaited: waiter !== undefined };
     // With the planted bugs a member does not do the same as all others.
     const refuses = !fits && state.bugs.has('quota-refuses-at-apply');
     const skips = waiter === undefined && state.bugs.has('txn-reads-skipped');
@@ -216,6 +291,69 @@ export class Applier {
 }
 
 /**
+ * A committed entry that this member can't apply. Its state is half-way now and must not be used: the process ends, with this sentence. What
+ * clients can send never leads here, as `validateRequest` and the state machine have an answer for all of it.
+ */
+export class ApplyError extends AssertionError {
+  override readonly name = 'ApplyError';
+  readonly index: number;
+
+  constructor(entry: Entry, reason: unknown) {
+    super(
+      `${entryName(entry)} can't be applied: ${reason instanceof Error ? reason.message : String(reason)}`,
+    );
+    this.index = entry.index;
+  }
+}
+
+/** Throws what `Applier.unreadablePart` knows if nobody could apply this. */
+function checkReadable(read: RaftEntry): void {
+  if (read.kind === 'v2') {
+    const request = decodeV2Request(read.bytes);
+    const write = membershipWriteOf(request);
+    if (write?.kind === 'attributes') parseAttributes(write.json);
+    else if (write === null ? !isOfClients(request) : !/^\d+\.\d+\.\d+$/.test(write.version))
+      throw new ProtobufError('a change of what members keep for themselves');
+    if (isPathTooLong(request.path)) throw new ProtobufError('a path of too many levels');
+  } else if (read.kind === 'v3' && isAuthRequest(read.request)) {
+    // Names that no key of the database can hold.
+    if (validateRequest(read.request) === errors.requestTooLarge) throw new ProtobufError('a name too long');
+  }
+}
+
+/** Clients' keys lie below /1; a SYNC has no path. */
+function isOfClients({ method, path }: V2Request): boolean {
+  return (method as string) === 'SYNC' || /^\/1(\/|$)/.test(cleanPath(path));
+}
+
+/** Whether the v2 store would need too much memory for it. */
+export function isPathTooLong(path: ByteString): boolean {
+  return path.length * path.split('/').length > v2PathCostMax;
+}
+
+/** Says what is wrong with the disk or its contents, whatever was being done. */
+export function isOfTheDisk(error: unknown): error is Error {
+  return (
+    error instanceof DiskError ||
+    error instanceof WalError ||
+    error instanceof SnapError ||
+    error instanceof BackendError ||
+    error instanceof MvccError
+  );
+}
+
+/** `entry 17 of term 3 (txn)` */
+function entryName(entry: Entry): string {
+  return `entry ${entry.index} of term ${entry.term} (${requestName(entry)})`;
+}
+
+function requestName(entry: Entry): string {
+  if (entry.type !== EntryType.normal) return 'a change of the membership';
+  const read = requests.of(entry);
+  return read.kind === 'v3' ? read.request.kind.replaceAll('_', ' ') : `${read.kind} request`;
+}
+
+/**
  * The log was shortened below what the backend has applied. Going on would leave this entry out of the state without a word.
  */
 function lostEntries(entry: Entry, applied: AppliedPosition): WalError {
@@ -223,9 +361,9 @@ function lostEntries(entry: Entry, applied: AppliedPosition): WalError {
   return new WalError('gap', walDirectory, 0, expected, `an end below ${entry.index}`);
 }
 
-function isAuthChange({ type, data }: Entry): boolean {
-  if (type !== EntryType.normal || data.length === 0) return false;
-  const read = readRaftEntry(data);
+function isAuthChange(entry: Entry): boolean {
+  if (entry.type !== EntryType.normal || entry.data.length === 0) return false;
+  const read = requests.of(entry);
   return read.kind === 'v3' && isAuthRequest(read.request);
 }
 
@@ -247,10 +385,8 @@ interface AppliedAt {
   readonly index: number;
   /** The member's clock. */
   readonly nowNs: number;
-}
-
-function infoOf({ username, auth_revision }: RequestHeader): AuthInfo | null {
-  return username === undefined ? null : { username, revision: auth_revision ?? 0 };
+  /** Somebody here waits for the answer. */
+  readonly isAwaited: boolean;
 }
 
 /** Does the request, or nothing at all if it answers with an error. */
@@ -260,27 +396,45 @@ function applyV3(
   request: RaftRequest,
   at: AppliedAt,
 ): ClientResponse {
-  return refusal(state, infoOf(header), request) ?? perform(state, request, at);
+  const { auth, lessor, bugs } = state;
+  const keysOf = (lease: LeaseId | null): Iterable<ByteString> => keysOfLeases(lessor, lease);
+  const denied = checkCommitted(auth, header, request, keysOf, bugs);
+  return alarmed(state, request) ?? (denied === null ? perform(state, request, at) : errors[denied]);
 }
 
-/** Why the request may not be done now, or null. Also for what one member answers alone. */
+/** Why the request may not be done for as long as an alarm is on, or null. */
+function alarmed({ alarms }: MemberState, request: RaftRequest | ClientRequest): ErrorResponse | null {
+  if (alarms.has('CORRUPT') && keyKinds.has(request.kind)) return errors.corrupt;
+  return alarms.has('NOSPACE') && growsItself(request) ? errors.noSpace : null;
+}
+
+/** Why this member may not do alone now what it was asked for, or null. */
 export function refusal(
   state: MemberState,
   info: AuthInfo | null,
-  request: RaftRequest | ClientRequest,
+  request: ClientRequest,
 ): ErrorResponse | null {
-  const { alarms, auth, lessor } = state;
-  if (alarms.has('CORRUPT') && keyKinds.has(request.kind)) return errors.corrupt;
-  if (alarms.has('NOSPACE') && growthBytes(request) > 0) return errors.noSpace;
-  if (!auth.enabled) return null;
-  const keysOf = (lease: LeaseId): Iterable<ByteString> => lessor.lookup(lease)?.keys ?? [];
-  const denied = checkAuth(auth, info, request as ClientRequest, keysOf, state.bugs);
+  return alarmed(state, request) ?? denial(state, info, request);
+}
+
+/** Why the user may not ask for it, or null. */
+export function denial(
+  { auth, lessor, bugs }: MemberState,
+  info: AuthInfo | null,
+  request: ClientRequest,
+): ErrorResponse | null {
+  const denied = checkAuth(auth, info, request, (lease) => keysOfLeases(lessor, lease), bugs);
   return denied === null ? null : errors[denied];
+}
+
+function keysOfLeases(lessor: Lessor, lease: LeaseId | null): Iterable<ByteString> {
+  if (lease !== null) return lessor.lookup(lease)?.keys ?? [];
+  return lessor.list().flatMap(({ keys }) => [...keys]);
 }
 
 function perform(state: MemberState, request: RaftRequest, at: AppliedAt): ClientResponse {
   const { store, lessor, auth } = state;
-  if (isRequestOp(request)) return applyRequest(store, request, lessor, state.bugs);
+  if (isRequestOp(request)) return applyRequest(store, request, lessor, state.bugs, at.isAwaited);
   if (isAuthRequest(request as ClientRequest)) {
     return applyAuthRequest(auth, request as Parameters<typeof applyAuthRequest>[1], store.currentRevision);
   }
@@ -326,6 +480,8 @@ function applyAlarm(state: MemberState, request: AlarmRequest): ClientResponse {
   const { alarms, backend } = state;
   const { action = 'GET', memberID = 0n, alarm = 'NONE' } = request;
   if (action === 'GET') return { kind: 'alarm', alarm: { alarms: alarms.list(alarm) } };
+  // An action without a name does nothing. The etcd 3.4 that a client asks for one ends over its own answer.
+  if (typeof action === 'number') return { kind: 'alarm', alarm: { alarms: [] } };
   const member = { memberID, alarm };
   if (action === 'ACTIVATE') {
     alarms.activate(member, backend);
@@ -347,19 +503,35 @@ export function growthBytes(request: RaftRequest | ClientRequest): number {
   return request.kind === 'lease_grant' ? leaseOverheadBytes : 0;
 }
 
+/**
+ * Whether a committed request is refused for want of space: that a txn in a txn puts something does not count, for so decides etcd 3.4, and
+ * all members must do the same. Who proposes one looks at all of it.
+ */
+export function growsItself(request: RaftRequest | ClientRequest): boolean {
+  if (request.kind !== 'txn') return growthBytes(request) > 0;
+  const { success, failure } = request.txn;
+  return success.some((op) => op.kind === 'put') || failure.some((op) => op.kind === 'put');
+}
+
 function putBytes({ key, value }: PutRequest): number {
   return pairOverheadBytes + key.length + (value?.length ?? 0);
 }
 
-/** The larger branch. */
-function txnBytes({ success, failure }: TxnRequest): number {
-  return Math.max(branchBytes(success), branchBytes(failure));
-}
-
-function branchBytes(operations: readonly RequestOp[]): number {
-  let bytes = 0;
-  for (const operation of operations) bytes += growthBytes(operation);
-  return bytes;
+/** The larger branch, as of each txn in it. */
+function txnBytes(txn: TxnRequest): number {
+  const known = new Map<TxnRequest, number>();
+  const branchBytes = (operations: readonly RequestOp[]): number => {
+    let bytes = 0;
+    for (const op of operations) {
+      if (op.kind === 'put') bytes += putBytes(op.put);
+      else if (op.kind === 'txn') bytes += known.get(op.txn) ?? 0;
+    }
+    return bytes;
+  };
+  // Those that are nested come last, and are needed first.
+  for (const one of txnsIn(txn).toReversed())
+    known.set(one, Math.max(branchBytes(one.success), branchBytes(one.failure)));
+  return known.get(txn) ?? 0;
 }
 
 /**

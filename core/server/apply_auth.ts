@@ -1,13 +1,23 @@
 /** Who may do what, request by request. `core/store/auth` knows users and keys; here is what each kind of request needs of them. */
 import type { UserAddRequest, UserChangePasswordRequest } from '../api/auth.ts';
 import { errors } from '../api/errors.ts';
-import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from '../api/kv.ts';
+import {
+  type DeleteRangeRequest,
+  type PutRequest,
+  type RequestOp,
+  type TxnRequest,
+  txnsIn,
+} from '../api/kv.ts';
+import type { RaftRequest, RequestHeader } from '../api/raft_request.ts';
 import {
   type AuthRequest,
   type ClientRequest,
   type ClientResponse,
-  type RequestKind,
+  isAuthRequest,
+  isRequestOp,
   revisionHeader,
+  type Right,
+  rpcs,
 } from '../api/rpcs.ts';
 import { decodeBase64, encodeBase64 } from '../base/base64.ts';
 import { type ByteString, emptyByteString } from '../base/bytes.ts';
@@ -17,23 +27,12 @@ import type { AuthStore } from '../store/auth/store.ts';
 import type { AuthInfo } from '../store/auth/tokens.ts';
 import { type LeaseId, noLease } from '../store/mvcc/revision.ts';
 
-/** The keys that are attached to a lease now; none if there is no such lease. */
-type LeaseKeys = (lease: LeaseId) => Iterable<ByteString>;
-
-/** What etcd keeps to users with the role root. */
-const adminKinds: ReadonlySet<RequestKind> = new Set<RequestKind>([
-  ...(['auth_enable', 'auth_disable', 'user_add', 'user_delete', 'user_list'] as const),
-  ...(['user_change_password', 'user_grant_role', 'user_revoke_role'] as const),
-  ...(['role_add', 'role_delete', 'role_list', 'role_grant_permission', 'role_revoke_permission'] as const),
-  ...(['member_add', 'member_remove', 'member_update', 'member_promote'] as const),
-  ...(['defragment', 'hash', 'hash_kv'] as const),
-]);
+/** The keys that are attached to a lease now, null for all leases; none if there is no such lease. */
+type LeaseKeys = (lease: LeaseId | null) => Iterable<ByteString>;
 
 /**
- * Why the user may not have this request done, or null. To be asked when the request is applied, and for what one member answers
- * alone, when it is answered. Not checked, as in etcd: compaction, granting and renewing leases, alarms, a member's status, the
- * list of members, moving the leadership. A watch is checked when it is created, by `AuthStore.checkRange` with its `range_end` as it
- * was sent.
+ * Why the user may not have this request done, or null. To be asked before it is proposed, and for what one member answers alone, when
+ * that is answered. A watch is checked when it is created, by `AuthStore.checkRange` with its `range_end` as it was sent.
  */
 export function checkAuth(
   auth: AuthStore,
@@ -42,39 +41,95 @@ export function checkAuth(
   leaseKeys: LeaseKeys,
   bugs: BugSwitches = noBugs,
 ): AuthErrorName | null {
+  const { needs } = rpcs[request.kind];
+  if (needs !== 'depends') return checkRight(auth, info, needs);
+  return auth.enabled ? checkWhatItIsAbout(auth, info, request, leaseKeys, bugs) : null;
+}
+
+/** Where one right is all that the rpc asks for. */
+export function checkRight(auth: AuthStore, info: AuthInfo | null, needs: Right): AuthErrorName | null {
+  if (!auth.enabled || needs === 'nothing') return null;
+  return needs === 'user' ? auth.checkUser(info) : auth.checkAdmin(info);
+}
+
+function checkWhatItIsAbout(
+  auth: AuthStore,
+  info: AuthInfo | null,
+  request: ClientRequest,
+  leaseKeys: LeaseKeys,
+  bugs: BugSwitches,
+): AuthErrorName | null {
   switch (request.kind) {
     case 'range':
     case 'put':
     case 'delete_range':
       return checkOp(auth, info, request, leaseKeys);
     case 'txn':
-      if (bugs.has('txn-half-checked')) return checkKeysOfTxn(auth, info, request.txn);
+      if (bugs.has('txn-half-checked')) return checkOwnKeys(auth, info, request.txn);
       return checkTxn(auth, info, request.txn, leaseKeys);
     case 'lease_revoke':
-      return checkLeasePuts(auth, info, request.lease_revoke.ID, leaseKeys);
+      return auth.checkUser(info) ?? checkLeasePuts(auth, info, request.lease_revoke.ID, leaseKeys);
+    case 'lease_keep_alive':
+      return auth.checkUser(info) ?? checkLeasePuts(auth, info, request.lease_keep_alive.ID, leaseKeys);
     case 'lease_time_to_live': {
       const { ID, keys } = request.lease_time_to_live;
-      return keys === true ? checkLeaseReads(auth, info, ID, leaseKeys) : null;
+      return auth.checkUser(info) ?? (keys === true ? checkLeaseReads(auth, info, ID, leaseKeys) : null);
     }
+    case 'lease_leases':
+      return auth.checkUser(info) ?? checkLeaseReads(auth, info, null, leaseKeys);
+    case 'alarm':
+      return (request.alarm.action ?? 'GET') === 'GET' ? auth.checkUser(info) : auth.checkAdmin(info);
     case 'user_get':
       return auth.checkUserGet(info, request.user_get.name);
     case 'role_get':
       return auth.checkRoleGet(info, request.role_get.role);
     default:
-      return adminKinds.has(request.kind) ? auth.checkAdmin(info) : null;
+      // Nobody said what it depends on.
+      return auth.checkAdmin(info);
   }
+}
+
+function infoOf({ username, auth_revision }: RequestHeader): AuthInfo | null {
+  return username === undefined ? null : { username, revision: auth_revision ?? 0 };
+}
+
+/**
+ * Why a committed request is not done, or null. Not all that `checkAuth` asks for: in a cluster with members of etcd 3.4 all must do the same,
+ * and those compact, grant leases and switch alarms for whoever had it proposed. Of a txn they look only at the keys that it names itself. So does
+ * every member of detcd if a real one has proposed it, whose ids are read as 0, or if one may be there to apply it.
+ */
+export function checkCommitted(
+  auth: AuthStore,
+  header: RequestHeader,
+  request: RaftRequest,
+  leaseKeys: LeaseKeys,
+  bugs: BugSwitches,
+): AuthErrorName | null {
+  if (!auth.enabled) return null;
+  const info = infoOf(header);
+  const isAs34 = header.ID === 0 || header.as34 === true;
+  if (request.kind === 'txn' && isAs34) return checkOwnKeys(auth, info, request.txn);
+  if (request.kind === 'lease_revoke') return checkLeasePuts(auth, info, request.lease_revoke.ID, leaseKeys);
+  return isCheckedWhenCommitted(request)
+    ? checkAuth(auth, info, request as ClientRequest, leaseKeys, bugs)
+    : null;
+}
+
+/** False: who proposes the request must have asked `checkAuth` about it. Among others are members of a real etcd. */
+export function isCheckedWhenCommitted(request: ClientRequest | RaftRequest, amongOthers = false): boolean {
+  if (request.kind === 'txn') return !amongOthers;
+  return isRequestOp(request) || isAuthRequest(request);
 }
 
 function checkOp(
   auth: AuthStore,
   info: AuthInfo | null,
-  op: RequestOp,
+  op: Exclude<RequestOp, { readonly kind: 'txn' }>,
   leaseKeys: LeaseKeys,
 ): AuthErrorName | null {
   if (op.kind === 'range') return auth.checkRange(info, op.range.key, op.range.range_end);
   if (op.kind === 'put') return checkPut(auth, info, op.put, leaseKeys);
-  if (op.kind === 'delete_range') return checkDeleteRange(auth, info, op.delete_range);
-  return checkTxn(auth, info, op.txn, leaseKeys);
+  return checkDeleteRange(auth, info, op.delete_range);
 }
 
 function checkPut(
@@ -109,21 +164,30 @@ function checkTxn(
   txn: TxnRequest,
   leaseKeys: LeaseKeys,
 ): AuthErrorName | null {
-  for (const compare of txn.compare) {
-    const error = auth.checkRange(info, compare.key, compare.range_end);
-    if (error !== null) return error;
-  }
-  for (const branch of [txn.success, txn.failure]) {
-    for (const op of branch) {
-      const error = checkOp(auth, info, op, leaseKeys);
+  // Many puts may name one lease with many keys, which are the same each time.
+  const seen = new Set<LeaseId | null>();
+  const keysOnce: LeaseKeys = (lease) => {
+    if (seen.has(lease)) return [];
+    seen.add(lease);
+    return leaseKeys(lease);
+  };
+  for (const { compare, success, failure } of txnsIn(txn)) {
+    for (const { key, range_end } of compare) {
+      const error = auth.checkRange(info, key, range_end);
       if (error !== null) return error;
+    }
+    for (const branch of [success, failure]) {
+      for (const op of branch) {
+        const error = op.kind === 'txn' ? null : checkOp(auth, info, op, keysOnce);
+        if (error !== null) return error;
+      }
     }
   }
   return null;
 }
 
-/** Only with the planted bug: the keys that the txn itself names, not what hangs on its puts, nor the txns in it. */
-function checkKeysOfTxn(auth: AuthStore, info: AuthInfo | null, txn: TxnRequest): AuthErrorName | null {
+/** The keys that the txn itself names, not what hangs on its puts, nor the txns in it. */
+function checkOwnKeys(auth: AuthStore, info: AuthInfo | null, txn: TxnRequest): AuthErrorName | null {
   const outermost = (ops: readonly RequestOp[]): RequestOp[] =>
     ops.flatMap((op): RequestOp[] => {
       if (op.kind === 'txn') return [];
@@ -154,7 +218,7 @@ function checkLeasePuts(
 function checkLeaseReads(
   auth: AuthStore,
   info: AuthInfo | null,
-  lease: LeaseId,
+  lease: LeaseId | null,
   leaseKeys: LeaseKeys,
 ): AuthErrorName | null {
   for (const key of leaseKeys(lease)) {
@@ -164,11 +228,20 @@ function checkLeaseReads(
   return null;
 }
 
-/** Before the request is proposed: the password gives way to its hash, so that no log holds it and all members store one hash. */
-export function withHashedPassword(auth: AuthStore, request: AuthRequest): AuthRequest {
-  const hashed = (password: ByteString | undefined): { hashedPassword: ByteString } => ({
-    hashedPassword: encodeBase64(auth.hashPassword(password ?? emptyByteString)),
-  });
+/**
+ * Before the request is proposed: the password gives way to its hash, so that no log holds it and all members store one hash. `passwordFor34`
+ * says what stands beside that for members of etcd 3.4, empty for nothing.
+ */
+export function withHashedPassword(
+  auth: AuthStore,
+  request: AuthRequest,
+  passwordFor34: (password: ByteString) => ByteString,
+): AuthRequest {
+  const hashed = (given = emptyByteString): Pick<UserAddRequest, 'password' | 'hashedPassword'> => {
+    const password = passwordFor34(given);
+    const hashedPassword = encodeBase64(auth.hashPassword(given));
+    return password === emptyByteString ? { hashedPassword } : { password, hashedPassword };
+  };
   if (request.kind === 'user_add') {
     const { password, ...rest } = request.user_add;
     if (rest.options?.no_password === true) return { kind: 'user_add', user_add: rest };
@@ -224,8 +297,9 @@ function change(auth: AuthStore, request: AuthMutation): AuthErrorName | null {
       return auth.disable();
     case 'user_add': {
       const { name, options } = request.user_add;
-      const hashedPassword = passwordHash(auth, request.user_add);
-      return auth.userAdd({ name, hashedPassword, no_password: options?.no_password ?? false });
+      const no_password = options?.no_password ?? false;
+      const hashedPassword = no_password ? emptyByteString : passwordHash(auth, request.user_add);
+      return auth.userAdd({ name, hashedPassword, no_password });
     }
     case 'user_delete':
       return auth.userDelete(request.user_delete.name);

@@ -22,29 +22,27 @@ import type {
   TxnResponse,
 } from '../api/kv.ts';
 import { type ClientResponse, revisionHeader } from '../api/rpcs.ts';
-import { assertDefined, unreachable } from '../base/assert.ts';
+import { assert, assertDefined, unreachable } from '../base/assert.ts';
 import { compareNumbers, compareStrings, emptyByteString } from '../base/bytes.ts';
 import { type BugSwitches, noBugs } from '../bugs.ts';
-import {
-  type KeyRange,
-  keyRange,
-  type KeyValue,
-  type LeaseId,
-  noLease,
-  rangeCovers,
-} from '../store/mvcc/revision.ts';
+import { answerBytesMax } from '../limits.ts';
+import { keyRange, KeySet, type KeyValue, type LeaseId, noLease } from '../store/mvcc/revision.ts';
 import { checkRevision, type ReadView } from '../store/mvcc/state.ts';
 import type { MvccStore, WriteTxn } from '../store/mvcc/store.ts';
 
-/** Does one committed request. An error leaves the store as it was. Headers carry the revision alone; `withMember` completes them. */
+/**
+ * Does one committed request. An error leaves the store as it was. Headers carry the revision alone; `withMember` completes them. If nobody
+ * here waits for the answer, what only the answer needs is not read.
+ */
 export function applyRequest(
   store: MvccStore,
   request: RequestOp,
   leases: LeaseSet = noLeases,
   bugs: BugSwitches = noBugs,
+  isAwaited = true,
 ): ClientResponse {
   if (request.kind === 'range') return applyRange(store, request.range);
-  if (request.kind === 'txn') return applyTxn(store, request.txn, leases, bugs);
+  if (request.kind === 'txn') return applyTxn(store, request.txn, leases, bugs, isAwaited);
   if (request.kind === 'put') {
     const error = checkPut(store, request.put, leases);
     if (error !== null) return error;
@@ -69,7 +67,9 @@ const noLeases: LeaseSet = { has: () => false };
 
 function applyRange(store: MvccStore, range: RangeRequest): ClientResponse {
   const error = checkRevision(store, range.revision ?? 0);
-  return error === null ? { kind: 'range', range: executeRange(store, range) } : revisionErrors[error];
+  if (error !== null) return revisionErrors[error];
+  const answer = executeRange(store, range);
+  return pairsBytes(answer.kvs) > answerBytesMax ? errors.answerTooLarge : { kind: 'range', range: answer };
 }
 
 const revisionErrors: { readonly [Error in 'compacted' | 'future']: ErrorResponse } = {
@@ -97,6 +97,15 @@ function executeRange(view: ReadView, request: RangeRequest): RangeResponse {
     more,
     count: found.count,
   };
+}
+
+/** What a pair takes in an answer besides key and value: small ones are as dear as large ones. */
+const pairOverheadBytes = 64;
+
+function pairsBytes(kvs: readonly KeyValue[]): number {
+  let bytes = kvs.length * pairOverheadBytes;
+  for (const { key, value } of kvs) bytes += key.length + value.length;
+  return bytes;
 }
 
 function hasFilter(request: RangeRequest): boolean {
@@ -127,6 +136,8 @@ function within(revision: number, min = 0, max = 0): boolean {
 function sortPairs(kvs: KeyValue[], request: RangeRequest): void {
   const target = request.sort_target ?? 'KEY';
   const order = request.sort_order ?? 'NONE';
+  // An order without a name is none, though the limit is applied after it.
+  if (typeof order === 'number' || typeof target === 'number') return;
   if (order === 'NONE' && target === 'KEY') return;
   const sign = order === 'DESCEND' ? -1 : 1;
   kvs.sort((a, b) => sign * compareBy(target, a, b) || compareStrings(a.key, b.key));
@@ -202,6 +213,7 @@ function applyTxn(
   request: TxnRequest,
   leases: LeaseSet,
   bugs: BugSwitches,
+  isAwaited: boolean,
 ): ClientResponse {
   const plan = planTxn(store, request);
   const error = checkPlan(store, plan, leases);
@@ -210,31 +222,48 @@ function applyTxn(
     return error;
   }
   const txn = store.write();
-  const response = runTxn(txn, plan);
+  const response = runTxn(txn, plan, isAwaited);
   const revision = txn.end();
+  if (response === null) return errors.answerTooLarge;
   return { kind: 'txn', txn: { ...response, header: revisionHeader(revision) } };
 }
 
-/** A txn with all its branches chosen. */
-interface TxnPlan {
-  readonly succeeded: boolean;
-  readonly steps: readonly TxnStep[];
-}
+/**
+ * A txn with all its branches chosen: what it does, in order, and where each txn in it begins and ends. A log may hold txns in txns of any
+ * depth, so none of this calls itself.
+ *
+ *     if a then { put x, if b then { get y } else { get z }, put v }      begin a, put x, begin b, get y, end, put v, end
+ */
+type TxnPlan = readonly TxnStep[];
 
 type TxnStep =
   | { readonly kind: 'range'; readonly range: RangeRequest }
   | { readonly kind: 'put'; readonly put: PutRequest }
   | { readonly kind: 'delete_range'; readonly delete_range: DeleteRangeRequest }
-  | { readonly kind: 'txn'; readonly plan: TxnPlan };
+  | { readonly kind: 'begin'; readonly succeeded: boolean }
+  | { readonly kind: 'end' };
+
+const endStep: TxnStep = { kind: 'end' };
 
 /** Chooses every branch, nested ones too, by the state before the txn: no compare sees the txn's own changes. */
 function planTxn(view: ReadView, txn: TxnRequest): TxnPlan {
-  const succeeded = txn.compare.every((compare) => holds(view, compare));
-  const chosen: readonly RequestOp[] = succeeded ? txn.success : txn.failure;
-  const steps = chosen.map((op): TxnStep =>
-    op.kind === 'txn' ? { kind: 'txn', plan: planTxn(view, op.txn) } : op,
-  );
-  return { succeeded, steps };
+  const steps: TxnStep[] = [];
+  const open: { readonly chosen: readonly RequestOp[]; next: number }[] = [];
+  const begin = ({ compare, success, failure }: TxnRequest): void => {
+    const succeeded = compare.every((one) => holds(view, one));
+    steps.push({ kind: 'begin', succeeded });
+    open.push({ chosen: succeeded ? success : failure, next: 0 });
+  };
+  begin(txn);
+  for (let innermost = open.at(-1); innermost !== undefined; innermost = open.at(-1)) {
+    const operation = innermost.chosen[innermost.next++];
+    if (operation === undefined) {
+      open.pop();
+      steps.push(endStep);
+    } else if (operation.kind === 'txn') begin(operation.txn);
+    else steps.push(operation);
+  }
+  return steps;
 }
 
 /** True if every key of the compare's range satisfies it. */
@@ -296,14 +325,17 @@ function resultHolds(result: CompareResult, sign: number): boolean {
  * at all. Puts are checked before ranges, which decides the error if both fail, as in etcd.
  */
 function checkPlan(view: ReadView, plan: TxnPlan, leases: LeaseSet): ErrorResponse | null {
-  const steps = flatten(plan);
-  for (const [position, step] of steps.entries()) {
+  let deleted: KeySet | null = null;
+  for (const step of plan) {
+    // `validateRequest` refuses a txn that deletes and puts a key, but an entry that a real etcd has proposed may hold one.
+    if (step.kind === 'delete_range')
+      (deleted ??= new KeySet()).add(keyRange(step.delete_range.key, step.delete_range.range_end));
     if (step.kind !== 'put') continue;
-    const exists = (): boolean => keyExists(view, step.put) && !deletedBefore(steps, position, step.put);
-    const error = checkTxnPut(step.put, leases, exists);
+    const { put } = step;
+    const error = checkTxnPut(put, leases, () => keyExists(view, put) && deleted?.has(put.key) !== true);
     if (error !== null) return error;
   }
-  for (const step of steps) {
+  for (const step of plan) {
     const error = step.kind === 'range' ? checkTxnRange(view, step.range) : null;
     if (error !== null) return error;
   }
@@ -325,47 +357,71 @@ function checkTxnRange(view: ReadView, range: RangeRequest): ErrorResponse | nul
   return revision !== 0 && revision < view.compactRevision ? errors.compacted : null;
 }
 
-type LeafStep = Exclude<TxnStep, { kind: 'txn' }>;
-
-/** The steps in the order in which they are done. */
-function flatten(plan: TxnPlan): LeafStep[] {
-  const steps: LeafStep[] = [];
-  for (const step of plan.steps) {
-    if (step.kind === 'txn') steps.push(...flatten(step.plan));
-    else steps.push(step);
-  }
-  return steps;
-}
-
 /**
- * An earlier step of the txn deletes the key. `validateRequest` refuses a txn that deletes and puts a key, but an entry that a real etcd
- * has proposed may hold one.
+ * Does the steps of a plan that `checkPlan` allowed. Only the outermost txn's header has a revision, filled by the caller. Null: all is
+ * done, but the answer would be too large.
  */
-function deletedBefore(steps: readonly LeafStep[], position: number, put: PutRequest): boolean {
-  return steps.slice(0, position).some((step) => {
-    if (step.kind !== 'delete_range') return false;
-    const range: KeyRange = keyRange(step.delete_range.key, step.delete_range.range_end);
-    return rangeCovers(range, put.key);
-  });
-}
-
-/** Does the steps of a plan that `checkPlan` allowed. Only the outermost txn's header has a revision, filled by the caller. */
-function runTxn(txn: WriteTxn, plan: TxnPlan): TxnResponse {
-  const responses = plan.steps.map((step) => runStep(txn, step));
-  return { header: revisionHeader(0), succeeded: plan.succeeded, responses };
-}
-
-function runStep(txn: WriteTxn, step: TxnStep): ResponseOp {
-  if (step.kind === 'range') return { kind: 'range', range: executeRange(txn, step.range) };
-  if (step.kind === 'put') return { kind: 'put', put: applyPut(txn, step.put) };
-  if (step.kind === 'delete_range') {
-    return { kind: 'delete_range', delete_range: applyDeleteRange(txn, step.delete_range) };
+function runTxn(txn: WriteTxn, plan: TxnPlan, isAwaited: boolean): TxnResponse | null {
+  let bytesLeft = isAwaited ? answerBytesMax : -1;
+  const outermost: ResponseOp[] = [];
+  /** Of the txns that have begun, the innermost last. */
+  const open = [outermost];
+  const answer = (response: ResponseOp): void => void open.at(-1)?.push(response);
+  for (const step of plan) {
+    if (step.kind === 'begin') {
+      const { succeeded } = step;
+      const responses: ResponseOp[] = [];
+      answer({ kind: 'txn', txn: { header: revisionHeader(0), succeeded, responses } });
+      open.push(responses);
+    } else if (step.kind === 'end') open.pop();
+    else {
+      const response = runStep(txn, step, bytesLeft >= 0);
+      if (response === null) continue;
+      bytesLeft -= pairsBytes(pairsIn(response));
+      answer(response);
+    }
   }
-  return { kind: 'txn', txn: runTxn(txn, step.plan) };
+  const [whole] = outermost;
+  assert(whole?.kind === 'txn', 'a plan is one txn');
+  return isAwaited && bytesLeft < 0 ? null : whole.txn;
+}
+
+type WorkStep = Exclude<TxnStep, { readonly kind: 'begin' | 'end' }>;
+
+/** `isTold`: its answer is wanted; without that only changes are made. */
+function runStep(txn: WriteTxn, step: WorkStep, isTold: boolean): ResponseOp | null {
+  if (step.kind === 'range') return isTold ? { kind: 'range', range: executeRange(txn, step.range) } : null;
+  if (step.kind === 'put') {
+    const put = isTold || step.put.prev_kv !== true ? step.put : { ...step.put, prev_kv: false };
+    return { kind: 'put', put: applyPut(txn, put) };
+  }
+  const { delete_range } = step;
+  const request =
+    isTold || delete_range.prev_kv !== true ? delete_range : { ...delete_range, prev_kv: false };
+  return { kind: 'delete_range', delete_range: applyDeleteRange(txn, request) };
+}
+
+const noPairs: readonly KeyValue[] = [];
+
+function pairsIn(response: ResponseOp): readonly KeyValue[] {
+  if (response.kind === 'range') return response.range.kvs;
+  if (response.kind === 'put') return response.put.prev_kv === undefined ? noPairs : [response.put.prev_kv];
+  return response.kind === 'delete_range' ? response.delete_range.prev_kvs : noPairs;
+}
+
+/** What an answer weighs, with all txns in it. */
+export function answerBytes(answer: ResponseOp): number {
+  let bytes = 0;
+  const open = [answer];
+  for (let next = open.pop(); next !== undefined; next = open.pop()) {
+    if (next.kind === 'txn') for (const response of next.txn.responses) open.push(response);
+    else bytes += pairsBytes(pairsIn(next));
+  }
+  return bytes;
 }
 
 /** Only with the planted bug: what can be done of a txn that can't be done. */
-function putSome(store: MvccStore, { steps }: TxnPlan): void {
+function putSome(store: MvccStore, steps: TxnPlan): void {
   const txn = store.write();
   for (const step of steps) {
     if (step.kind === 'put' && step.put.ignore_value !== true && step.put.ignore_lease !== true) {

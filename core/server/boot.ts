@@ -7,11 +7,11 @@
  * The newest snapshot that the log knows decides where the log is read from. The backend must not be older than that snapshot: if it is, a
  * crash came between the receipt of a newer one and its taking effect, and that one takes its place (etcd: bootstrap).
  */
+import { fromBytes, toText } from '../base/bytes.ts';
 import type { NodeId, NodeIdTable } from '../base/ids.ts';
 import { ProtobufReader, ProtobufWriter } from '../base/protobuf.ts';
-import type { BugSwitches } from '../bugs.ts';
-import { heartbeatTicks, inflightMessagesMax, messageBytesMax } from '../limits.ts';
-import type { Disk, Failpoint } from '../ports.ts';
+import { heartbeatTicks } from '../limits.ts';
+import type { Disk } from '../ports.ts';
 import {
   type Entry,
   EntryType,
@@ -26,12 +26,13 @@ import { RawNode } from '../raft/node.ts';
 import { confChangeOf, encodeConfChange } from '../raft/wire.ts';
 import { Backend, type ConsistentIndex } from '../storage/backend/backend.ts';
 import { Buckets } from '../storage/backend/bucket_names.ts';
-import type { BackendSite } from '../storage/backend/database.ts';
+import { BackendError } from '../storage/backend/page.ts';
 import { SnapDbs } from '../storage/snap/snap_db.ts';
 import { Publisher, type SnapError, Snapshotter } from '../storage/snap/snapshotter.ts';
 import { WalError } from '../storage/wal/record.ts';
 import { noSnapshot, openWal, type Recovered, validSnapshots } from '../storage/wal/recover.ts';
 import { Wal, walExists, type WalOptions } from '../storage/wal/wal.ts';
+import { clusterVersion } from '../version.ts';
 import type { MemberConfig } from './config.ts';
 import {
   type EtcdPorts,
@@ -41,7 +42,7 @@ import {
   type Tokens,
   walStepToken,
 } from './ports.ts';
-import { encodeMember } from './state.ts';
+import { clusterVersionName, encodeMember } from './state.ts';
 
 /** What a member has when it has read its disk. */
 export interface Booted {
@@ -79,18 +80,18 @@ export function bootMember(
   const { disk } = ports;
   disk.makeDirectory(memberDirectory);
   disk.makeDirectory(snapDirectory);
-  // Syncs complete in order: a folder's own name is durable before anything in it is counted on.
-  disk.syncDirectory('', nobodyToken);
-  disk.syncDirectory(memberDirectory, nobodyToken);
   const publisher = new Publisher(disk, publisherStepToken);
   const parts: SnapParts = {
     publisher,
     snapshotter: new Snapshotter(disk, snapDirectory, publisher, config.ids),
     snapDbs: new SnapDbs(disk, snapDirectory, publisher),
   };
-  return walExists(disk, walDirectory)
+  const booted = walExists(disk, walDirectory)
     ? restart(config, ports, tokens, parts, consistentIndex)
     : firstStart(config, ports, tokens, parts, consistentIndex);
+  // The log waits for these before it takes anything: a folder's own name is durable before anything in it is counted on.
+  for (const folder of ['', memberDirectory]) booted.wal.step(() => disk.syncDirectory(folder, walStepToken));
+  return booted;
 }
 
 function firstStart(
@@ -137,6 +138,7 @@ function restart(
     parts.snapDbs,
     config,
   );
+  refuseNewer(backend);
   const recovered = openWal(disk, walDirectory, snapshot?.metadata ?? noSnapshot, walOptions(config));
   checkOwner(config, recovered.metadata);
   const storage = new MemoryStorage();
@@ -197,6 +199,22 @@ function restore(
   storage.append(entries);
 }
 
+/** A cluster that has agreed on a later version writes what this one would pass over (etcd: mustDetectDowngrade). */
+function refuseNewer(backend: Backend): void {
+  const tx = backend.lock();
+  const stored = tx.get(Buckets.cluster, clusterVersionName);
+  backend.unlock();
+  const found = stored === undefined ? '' : toText(fromBytes(stored));
+  if (releaseOf(found) <= releaseOf(clusterVersion)) return;
+  throw new BackendError('newerVersion', -1, `a cluster of version ${clusterVersion} at most`, found, dbPath);
+}
+
+/** 3.4.0 is 3004; 0 for what is no version. */
+function releaseOf(text: string): number {
+  const [, major = 0, minor = 0] = /^(\d+)\.(\d+)\./.exec(text) ?? [];
+  return Number(major) * 1000 + Number(minor);
+}
+
 /** A state without the log that led to it: the log was lost, and with it what this member promised. */
 function refuseOrphan(consistentIndex: ConsistentIndex): void {
   const { index } = consistentIndex.position;
@@ -230,8 +248,8 @@ function newNode(config: MemberConfig, ports: EtcdPorts, storage: MemoryStorage)
     electionTicks: config.electionTicks,
     heartbeatTicks,
     storage,
-    messageBytesMax: config.messageBytesMax ?? messageBytesMax,
-    inflightMessagesMax,
+    messageBytesMax: config.messageBytesMax,
+    inflightMessagesMax: config.inflightMessagesMax,
     checkQuorum,
     preVote: config.preVote,
     // Clocks drift and processes stand still: etcd does not read by leases either.
@@ -289,10 +307,7 @@ function decodeMetadata(bytes: Uint8Array, ids: NodeIdTable): Metadata {
 // --- the backend
 
 /** The part of a member's configuration that its backend needs. */
-interface BackendSettings {
-  readonly failpoint: Failpoint<BackendSite>;
-  readonly bugs: BugSwitches;
-}
+type BackendSettings = Pick<MemberConfig, 'pageBytes' | 'batchOperationsMax' | 'failpoint' | 'bugs'>;
 
 /** Opens the member's backend, or makes one, with all of etcd's buckets in it. Throws BackendError and DiskError. */
 function openBackend(
@@ -317,11 +332,18 @@ function openUnknown(
   disk: Disk,
   tokens: Tokens,
   hooks: ConsistentIndex,
-  { failpoint, bugs }: BackendSettings,
+  { pageBytes, batchOperationsMax, failpoint, bugs }: BackendSettings,
 ): Backend {
   // Each gets a token of its own: what is under way for one that was replaced is no concern of the next.
   const stepToken = tokens.next(Owner.backend);
-  const backend = Backend.open(disk, dbPath, { stepToken, hooks, failpoint, bugs });
+  const backend = Backend.open(disk, dbPath, {
+    stepToken,
+    hooks,
+    pageBytes,
+    batchOperationsMax,
+    failpoint,
+    bugs,
+  });
   const tx = backend.lock();
   for (const bucket of Object.values(Buckets)) tx.createBucket(bucket);
   backend.unlock();

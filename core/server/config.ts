@@ -2,14 +2,12 @@
 import type { NodeId, NodeIdTable } from '../base/ids.ts';
 import { type BugSwitches, noBugs } from '../bugs.ts';
 import {
-  catchUpEntries,
-  compactionBatchLimit,
   electionTicks,
   heartbeatIntervalMs,
   leaseCheckpointIntervalMs,
+  memberLimits,
+  type MemberLimits,
   quotaBytes,
-  snapshotCount,
-  walSegmentBytes,
 } from '../limits.ts';
 import { type Failpoint, noFailpoint } from '../ports.ts';
 import { type BackendSite, backendSites } from '../storage/backend/database.ts';
@@ -30,7 +28,7 @@ export type AutoCompaction =
   /** Keeps what was current within this time. */
   | { readonly mode: 'periodic'; readonly ms: number };
 
-export interface MemberConfig {
+export interface MemberConfig extends MemberLimits {
   readonly id: NodeId;
   readonly name: string;
   /** Where clients find this member; it tells the others. */
@@ -48,24 +46,16 @@ export interface MemberConfig {
   readonly electionTicks: number;
   /** Ask whether an election could be won before the term is raised (etcd --pre-vote). */
   readonly preVote: boolean;
-  /** A snapshot is taken when more entries than this were applied since the last (etcd --snapshot-count). */
-  readonly snapshotCount: number;
-  /** Entries before a snapshot's index that stay in memory, for followers that lag (etcd: SnapshotCatchUpEntries). */
-  readonly catchUpEntries: number;
-  /** Bytes of entries in one append, and of committed entries that are applied in one go; absent: etcd's (maxSizePerMsg). */
-  readonly messageBytesMax?: number;
-  /** A file of the log that has grown to this size is followed by a new one (etcd: SegmentSizeBytes). */
-  readonly walSegmentBytes: number;
   /**
    * True: forget the other members and go on alone with what is committed here, as after the loss of a majority (etcd
    * --force-new-cluster).
    */
   readonly forceNewCluster: boolean;
+  /** Indexes of entries that this member passes over, because it could not apply them. */
+  readonly skippedEntries: ReadonlySet<number>;
   /** Database size above which writes are refused (etcd --quota-backend-bytes). */
   readonly quotaBytes: number;
   readonly autoCompaction: AutoCompaction;
-  /** Stored revisions that one step of a compaction looks at (etcd --experimental-compaction-batch-limit). */
-  readonly compactionBatchLimit: number;
   /** Refuse changes of the membership that could cost the quorum (etcd --strict-reconfig-check). */
   readonly strictReconfiguration: boolean;
   /** Write the time left of long leases into the log (etcd --experimental-enable-lease-checkpoint). */
@@ -82,17 +72,15 @@ export interface MemberConfig {
 }
 
 export const memberDefaults = {
+  ...memberLimits,
   heartbeatIntervalMs,
   electionTicks,
   preVote: true,
-  snapshotCount,
-  catchUpEntries,
-  walSegmentBytes,
   forceNewCluster: false,
+  skippedEntries: new Set<number>(),
   joins: false,
   quotaBytes,
   autoCompaction: { mode: 'off' },
-  compactionBatchLimit,
   strictReconfiguration: true,
   leaseCheckpoints: false,
   leaseCheckpointMs: leaseCheckpointIntervalMs,

@@ -9,7 +9,7 @@ import { type ErrorResponse, errors } from '../api/errors.ts';
 import { type ClientResponse, revisionHeader } from '../api/rpcs.ts';
 import type { ByteString } from '../base/bytes.ts';
 import { noNode } from '../base/ids.ts';
-import { leaseCheckIntervalMs, leaseCheckpointBatchMax, leaseRevokesPendingMax, nsPerMs } from '../limits.ts';
+import { leaseCheckIntervalMs, nsPerMs } from '../limits.ts';
 import { type LeaseId, noLease } from '../store/mvcc/revision.ts';
 import {
   type Invocation,
@@ -235,11 +235,11 @@ export class LeaseClock {
   }
 
   private revoke(): void {
-    const { state, proposer, ports } = this.context;
+    const { state, proposer, ports, config } = this.context;
     const asRoot = state.auth.rootInfo();
     if (asRoot.kind === 'refused') return;
     for (const ID of this.waiting) {
-      if (this.underWay.size >= leaseRevokesPendingMax) return;
+      if (this.underWay.size >= config.leaseRevokesPendingMax) return;
       this.waiting.delete(ID);
       this.underWay.add(ID);
       const request = { kind: 'lease_revoke', lease_revoke: { ID } } as const;
@@ -248,12 +248,12 @@ export class LeaseClock {
   }
 
   private checkpoint(nowNs: number): void {
-    const { state, proposer } = this.context;
+    const { state, proposer, config } = this.context;
     for (;;) {
       const checkpoints = state.lessor.takeCheckpoints(nowNs);
       if (checkpoints.length === 0) return;
       proposer.propose({ kind: 'lease_checkpoint', lease_checkpoint: { checkpoints } }, null, null, nowNs);
-      if (checkpoints.length < leaseCheckpointBatchMax) return;
+      if (checkpoints.length < config.leaseCheckpointBatchMax) return;
     }
   }
 

@@ -6,10 +6,9 @@ import { errors } from '../api/errors.ts';
 import type { AlarmMember } from '../api/maintenance.ts';
 import { type ClientResponse, revisionHeader } from '../api/rpcs.ts';
 import { fromText } from '../base/bytes.ts';
-import type { NodeId } from '../base/ids.ts';
+import { type NodeId, noNode } from '../base/ids.ts';
 import {
   autoCompactionIntervalMs,
-  compactionPauseMs,
   nsPerMs,
   requestTimeoutMs,
   v2SyncIntervalMs,
@@ -61,8 +60,9 @@ export class MaintenanceRequests {
   moveLeader(invocation: Invocation): void {
     const { context } = this;
     if (invocation.request.kind !== 'move_leader') return;
-    const target = context.state.ids.local(invocation.request.move_leader.targetID);
-    const member = context.state.membership.get(target);
+    const { ids, membership } = context.state;
+    const target = ids.find(invocation.request.move_leader.targetID) ?? noNode;
+    const member = membership.get(target);
     if (!isLeader(context)) context.respond(invocation, errors.notLeader);
     else if (member === undefined || member.isLearner)
       context.respond(invocation, errors.badLeaderTransferee);
@@ -169,7 +169,7 @@ export class Compactor {
   arm(): void {
     if (this.stepArmed) return;
     this.stepArmed = true;
-    this.context.ports.clock.armTimer(Timer.compaction, compactionPauseMs * nsPerMs);
+    this.context.ports.clock.armTimer(Timer.compaction, this.context.config.compactionPauseMs * nsPerMs);
   }
 
   onStepTimer(): void {

@@ -14,23 +14,22 @@ import type { ByteString } from '../base/bytes.ts';
 import { type NodeId, noNode, type RequestId } from '../base/ids.ts';
 import { ProtobufError } from '../base/protobuf.ts';
 import { nsPerMs, removedGraceMs } from '../limits.ts';
-import { DiskError, type DiskErrorCode, type PortHandler, type StreamId, type Token } from '../ports.ts';
+import type { DiskErrorCode, PortHandler, StreamId, Token } from '../ports.ts';
 import { compactedError, termAt } from '../raft/log.ts';
+import type { Configuration } from '../raft/membership.ts';
 import { type Message, MessageType, type SnapMessage } from '../raft/message.ts';
 import type { Status } from '../raft/node.ts';
 import type { RoleName } from '../raft/raft.ts';
+import { untruthOf } from '../raft/step.ts';
 import { ConsistentIndex } from '../storage/backend/backend.ts';
-import { BackendError } from '../storage/backend/page.ts';
 import type { DbReceipt } from '../storage/snap/snap_db.ts';
-import { SnapError } from '../storage/snap/snapshotter.ts';
-import { WalError } from '../storage/wal/record.ts';
 import type { AuthOptions } from '../store/auth/store.ts';
 import { SimpleTokens, unprotectedHasher } from '../store/auth/tokens.ts';
 import { minimumTtl } from '../store/lease/lease.ts';
-import { MvccError } from '../store/mvcc/revision.ts';
 import type { MvccStore } from '../store/mvcc/store.ts';
 import { V2SnapshotError } from '../store/v2/json.ts';
 import type { V2Request } from '../store/v2/request.ts';
+import { isOfTheDisk } from './apply.ts';
 import { type Booted, bootMember } from './boot.ts';
 import type { MemberConfig } from './config.ts';
 import type { Gauges, MemberObserver } from './observer.ts';
@@ -129,6 +128,7 @@ export class Member implements PortHandler<EtcdTraffic> {
     }
   }
 
+  /** Whatever else is thrown, an `ApplyError` above all, is for who runs the member: it can't go on. */
   private failOn(error: unknown): void {
     if (!isOutsideError(error)) throw error;
     this.fail(error.message);
@@ -190,7 +190,16 @@ export class Member implements PortHandler<EtcdTraffic> {
     return this.running?.node.leader ?? noNode;
   }
 
-  /** What raft knows, null while the disk is being read. */
+  get transferee(): NodeId {
+    return this.running?.node.transferee ?? noNode;
+  }
+
+  /** Null while the disk is being read. */
+  get configuration(): Configuration | null {
+    return this.running?.node.configuration ?? null;
+  }
+
+  /** A copy of what raft knows, null while the disk is being read. Who asks often asks for less. */
   status(): Status | null {
     return this.running?.node.status() ?? null;
   }
@@ -281,6 +290,13 @@ export class Member implements PortHandler<EtcdTraffic> {
     this.advance(running);
   }
 
+  /** Why this message can't be true; null if it can, as far as this member knows. Ask it of what comes from a network that others reach. */
+  untruthOf(message: Message): string | null {
+    if (this.running === null) return null;
+    const { node, applier } = this.running;
+    return untruthOf(node.raft, message) ?? applier.unreadablePart(message);
+  }
+
   onSnapshot(message: Message, database: Uint8Array): void {
     assert(message.type === MessageType.snap, 'a snapshot comes with its message');
     const running = this.taking;
@@ -317,7 +333,7 @@ export class Member implements PortHandler<EtcdTraffic> {
   }
 
   onDisk(token: Token, error: DiskErrorCode | null): void {
-    const path = this.disk.completed() ?? 'nothing';
+    const path = this.disk.completed(token) ?? 'nothing';
     const { running } = this;
     if (running === null) return;
     if (error !== null) {
@@ -401,13 +417,5 @@ export class Member implements PortHandler<EtcdTraffic> {
 
 /** Errors that say what is wrong with the disk or its contents. They are no bugs of this program: the member stops with the message. */
 function isOutsideError(error: unknown): error is Error {
-  return (
-    error instanceof DiskError ||
-    error instanceof WalError ||
-    error instanceof SnapError ||
-    error instanceof BackendError ||
-    error instanceof ProtobufError ||
-    error instanceof MvccError ||
-    error instanceof V2SnapshotError
-  );
+  return isOfTheDisk(error) || error instanceof ProtobufError || error instanceof V2SnapshotError;
 }

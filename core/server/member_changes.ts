@@ -18,6 +18,7 @@ const memberErrors: Readonly<Record<MembershipError, ErrorResponse>> = {
   peerUrlExists: errors.peerUrlExists,
   memberNotLearner: errors.memberNotLearner,
   tooManyLearners: errors.tooManyLearners,
+  lastVoter: errors.memberNotEnoughStarted,
 };
 
 export function membershipErrorResponse(error: MembershipError): ErrorResponse {
@@ -44,10 +45,9 @@ function memberList({ state }: RequestContext): ApiMember[] {
     .sort((a, b) => (a.ID < b.ID ? -1 : a.ID > b.ID ? 1 : 0));
 }
 
-/** member_add, member_remove, member_update, and member_promote on the leader. */
+/** member_add, member_remove, member_update, and member_promote on the leader. The user may have it done. */
 export function changeMembers(context: RequestContext, invocation: Invocation): void {
-  const denied = context.state.auth.checkAdmin(invocation.auth);
-  const change = denied === null ? changeOf(context, invocation) : errors[denied];
+  const change = changeOf(context, invocation);
   if (change === 'passOn') passPromotionOn(context, invocation);
   else if ('kind' in change) context.respond(invocation, change);
   else
@@ -72,11 +72,13 @@ function changeOf(context: RequestContext, { request }: Invocation): ConfChange 
       return makeConfChange(type, id, confChangeContext(member, false, ids));
     }
     case 'member_remove': {
-      const id = ids.local(request.member_remove.ID);
+      const id = ids.find(request.member_remove.ID);
+      if (id === null) return errors.memberNotFound;
       return whyNoRemoval(context, id) ?? makeConfChange(ConfChangeType.removeNode, id);
     }
     case 'member_update': {
-      const id = ids.local(request.member_update.ID);
+      const id = ids.find(request.member_update.ID);
+      if (id === null) return errors.memberNotFound;
       const isKnown = context.state.membership.get(id) !== undefined;
       // Nobody looks at them in etcd, and every other member ends when it applies the change.
       if (isKnown && !validPeerUrls(request.member_update.peerURLs)) return errors.memberBadUrls;
@@ -85,7 +87,8 @@ function changeOf(context: RequestContext, { request }: Invocation): ConfChange 
       return makeConfChange(ConfChangeType.updateNode, id, confChangeContext(member, false, ids));
     }
     case 'member_promote': {
-      const id = ids.local(request.member_promote.ID);
+      const id = ids.find(request.member_promote.ID);
+      if (id === null) return errors.memberNotFound;
       return isLeader(context) ? promotion(context, id) : 'passOn';
     }
     default:
@@ -109,14 +112,14 @@ export function promotion(context: RequestContext, id: NodeId): ConfChange | Err
 }
 
 function passPromotionOn(context: RequestContext, invocation: Invocation): void {
-  const { node, peers, state } = context;
+  const { node, peers } = context;
   if (invocation.request.kind !== 'member_promote') return;
   if (node.leader === noNode) {
     context.respond(invocation, errors.noLeader);
     return;
   }
-  const member = state.ids.local(invocation.request.member_promote.ID);
-  peers.call(node.leader, { kind: 'member_promote', member }, { kind: 'invocation', invocation });
+  const { ID } = invocation.request.member_promote;
+  peers.call(node.leader, { kind: 'member_promote', ID }, { kind: 'invocation', invocation });
 }
 
 export function onPromotionAnswer(

@@ -48,7 +48,7 @@ export interface RecoveryFacts {
 
 /** How full a member's queues are and how far its state is. Read after every input, so it is filled in, not made anew. */
 export interface Gauges {
-  /** Appends that a leader keeps unanswered to the follower that has the most. */
+  /** The most appends that this member ever had unanswered to one follower. */
   inflightMessages: number;
   /** Entries that are committed and not applied. */
   unappliedEntries: number;

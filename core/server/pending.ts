@@ -15,6 +15,7 @@
 import { type ErrorResponse, errors } from '../api/errors.ts';
 import { encodeRaftRequest, type RaftRequest } from '../api/raft_request.ts';
 import type { ClientRequest, ClientResponse } from '../api/rpcs.ts';
+import { assertDefined } from '../base/assert.ts';
 import { type ByteString, fromText } from '../base/bytes.ts';
 import { type NodeId, noNode, type RequestId } from '../base/ids.ts';
 import {
@@ -23,7 +24,6 @@ import {
   readIndexRetryMs,
   requestBytesMax,
   requestTimeoutMs,
-  unappliedEntriesMax,
 } from '../limits.ts';
 import type { Token } from '../ports.ts';
 import type { ConfChange } from '../raft/membership.ts';
@@ -33,7 +33,7 @@ import type { AuthInfo } from '../store/auth/tokens.ts';
 import type { PendingRenewal } from '../store/lease/lessor.ts';
 import { encodeV2Request, type V2Request } from '../store/v2/request.ts';
 import type { MemberConfig } from './config.ts';
-import type { EtcdNetwork, EtcdPorts, PeerCall } from './ports.ts';
+import type { EtcdNetwork, EtcdPorts, MemberProgram, PeerCall } from './ports.ts';
 import type { MemberState } from './state.ts';
 
 /** A client's request that was admitted and waits for its answer. Plain data. */
@@ -53,6 +53,8 @@ export interface Invocation {
 export interface V2Invocation extends Pick<Invocation, 'id' | 'startedNs' | 'deadlineNs'> {
   readonly auth: null;
   readonly forV2: true;
+  /** What it may add to the v2 store's tree. */
+  readonly bytes: number;
 }
 
 /** What an answer needs to know of its request. */
@@ -90,13 +92,24 @@ export function takeExpired(invocations: Invocation[], nowNs: number): readonly 
   // Asked at every tick; mostly nobody waits.
   if (invocations.length === 0) return noInvocations;
   const expired = invocations.filter(({ deadlineNs }) => deadlineNs <= nowNs);
-  if (expired.length > 0)
-    invocations.splice(
-      0,
-      invocations.length,
-      ...invocations.filter((invocation) => !expired.includes(invocation)),
-    );
+  if (expired.length === 0) return expired;
+  const left = invocations.filter(({ deadlineNs }) => deadlineNs > nowNs);
+  invocations.length = 0;
+  for (const invocation of left) invocations.push(invocation);
   return expired;
+}
+
+// --- who else will apply it
+
+/** What the other members run. */
+export function otherPrograms({ state, config, ports }: RequestContext): readonly MemberProgram[] {
+  const others = state.membership.list().filter(({ id }) => id !== config.id);
+  return others.map(({ id }) => ports.network.programOf?.(id) ?? 'detcd');
+}
+
+/** Whether members of a real etcd are, or may be, in the cluster. */
+export function isAmongOthers(context: RequestContext): boolean {
+  return otherPrograms(context).some((program) => program !== 'detcd');
 }
 
 // --- writes wait for their entry
@@ -120,9 +133,9 @@ export function propose(
   request: Parameters<Proposer['propose']>[0],
   waiter: Waiter,
 ): void {
-  const { proposer, ports, node, applier } = context;
+  const { proposer, ports, node, applier, config } = context;
   const { invocation } = waiter;
-  if (node.commitIndex - applier.appliedIndex > unappliedEntriesMax) {
+  if (node.commitIndex - applier.appliedIndex > config.unappliedEntriesMax) {
     context.respond(invocation, errors.tooManyRequests);
     return;
   }
@@ -145,13 +158,18 @@ interface Pending {
  * matched with their entries by id, given up when their time is over.
  */
 export class Proposer {
+  /** What the writes that wait may add to the v2 store's tree. */
+  v2Bytes = 0;
   private readonly ids: ProposalIds;
   private readonly waiters = new Map<number, Waiter>();
   private pending: Pending[] = [];
+  /** Whether etcd 3.4 is, or may be, among them. */
+  private readonly has34: () => boolean;
 
   /** `members`: who is in the cluster, as far as this member knows. */
-  constructor(member: NodeId, members: () => readonly { readonly id: NodeId }[]) {
+  constructor(member: NodeId, members: () => readonly { readonly id: NodeId }[], has34 = () => false) {
     this.ids = new ProposalIds(member, members);
+    this.has34 = has34;
   }
 
   /** An id that no other request of this cluster has. */
@@ -162,7 +180,8 @@ export class Proposer {
   /** False if the entry would be too large; nothing is proposed then. */
   propose(request: RaftRequest, auth: AuthInfo | null, waiter: Waiter | null, nowNs: number): boolean {
     const ID = this.ids.next(nowNs);
-    const header = auth === null ? { ID } : { ID, username: auth.username, auth_revision: auth.revision };
+    const by = auth === null ? { ID } : { ID, username: auth.username, auth_revision: auth.revision };
+    const header = request.kind === 'txn' && this.has34() ? { ...by, as34: true } : by;
     const data = encodeRaftRequest({ header, request });
     if (data.length > requestBytesMax) return false;
     this.enqueue(ID, { kind: 'entry', data }, waiter, nowNs);
@@ -186,13 +205,19 @@ export class Proposer {
   private enqueue(id: number, payload: Payload, waiter: Waiter | null, nowNs: number): void {
     const deadlineNs = waiter?.invocation.deadlineNs ?? nowNs + requestTimeoutMs * nsPerMs;
     if (waiter !== null) this.waiters.set(id, waiter);
+    if (waiter?.kind === 'v2') this.v2Bytes += waiter.invocation.bytes;
     // Not `id` first: V8 gives objects that begin alike one hidden class, and wide ids would make doubles of raft's small ones.
     this.pending.push({ payload, id, deadlineNs });
   }
 
+  /** Whether something waits, and can be proposed now. */
+  isReady(node: RawNode): boolean {
+    return this.pending.length > 0 && node.leader !== noNode;
+  }
+
   /** Proposes what waits if a leader is known. Returns the waiters of what raft dropped: it is in no log. */
   flush(node: RawNode, nowNs: number): readonly Waiter[] {
-    if (this.pending.length === 0 || node.leader === noNode) return noWaiters;
+    if (!this.isReady(node)) return noWaiters;
     const dropped: Waiter[] = [];
     const pending = this.pending;
     this.pending = [];
@@ -210,6 +235,7 @@ export class Proposer {
   take(id: number): Waiter | undefined {
     const waiter = this.waiters.get(id);
     if (waiter !== undefined) this.waiters.delete(id);
+    if (waiter?.kind === 'v2') this.v2Bytes -= waiter.invocation.bytes;
     return waiter;
   }
 
@@ -226,7 +252,7 @@ export class Proposer {
     const out: Waiter[] = [];
     for (const [id, waiter] of this.waiters) {
       if (waiter.invocation.deadlineNs > nowNs) continue;
-      this.waiters.delete(id);
+      this.take(id);
       out.push(waiter);
     }
     return out;
@@ -358,13 +384,18 @@ export class ReadQueue {
     this.confirmedNs = this.round.begunNs;
   }
 
-  /** Reads that may be served now. */
-  takeReady(appliedIndex: number, nowNs: number): readonly Invocation[] {
+  /** Whether there are reads that may be served now. */
+  isReady(appliedIndex: number): boolean {
     const { round } = this;
-    if (round === null || round.index < 0 || round.index > appliedIndex) return noInvocations;
+    return round !== null && round.index >= 0 && round.index <= appliedIndex;
+  }
+
+  /** The reads that `isReady` tells of. */
+  takeReady(nowNs: number): readonly Invocation[] {
+    const { invocations } = assertDefined(this.round, 'a question that was answered');
     this.round = null;
     if (this.waiting.length > 0) this.begin(nowNs);
-    return round.invocations;
+    return invocations;
   }
 
   /** Asks again what may have been lost; returns the reads whose time is up. */

@@ -4,16 +4,19 @@
  * Whoever waits for a sync gives it a token, and the completion comes back with the same one. A token is a number, not a callback, so that
  * what is under way stays plain data.
  */
-import type { MemberPromoteResponse } from '../api/cluster.ts';
+import type { MemberId, MemberPromoteResponse } from '../api/cluster.ts';
 import type { ErrorResponse } from '../api/errors.ts';
 import type { ClientRequest, ClientResponse } from '../api/rpcs.ts';
 import type { WatchRequest, WatchResponse } from '../api/watch.ts';
 import type { ByteString } from '../base/bytes.ts';
 import type { NodeId, RequestId } from '../base/ids.ts';
-import type { Disk, Network, Ports, Token, Traffic } from '../ports.ts';
+import type { BytesOnDemand, Disk, Network, Ports, Token, Traffic } from '../ports.ts';
 import type { Message } from '../raft/message.ts';
 import type { LeaseId } from '../store/mvcc/revision.ts';
 import type { AppliedV2 } from '../store/v2/request.ts';
+
+/** `unknown`: the member has not been reached since this one was started. */
+export type MemberProgram = 'detcd' | 'etcd' | 'unknown';
 
 /** What travels to and from a member of etcd. */
 export interface EtcdTraffic extends Traffic {
@@ -32,6 +35,8 @@ export type V2Answer = AppliedV2 | { readonly kind: 'refused'; readonly reason: 
 export interface EtcdNetwork extends Network<EtcdTraffic> {
   /** Answers a request of the v2 API; absent where nobody makes any. */
   respondV2?(request: RequestId, answer: V2Answer): void;
+  /** What another member runs, as it said itself when it was reached last. Absent: all run detcd. */
+  programOf?(member: NodeId): MemberProgram;
 }
 
 export interface EtcdPorts extends Ports<EtcdTraffic> {
@@ -45,7 +50,7 @@ export type PeerCall =
   /** POST /leases/internal */
   | { readonly kind: 'lease_time_to_live'; readonly ID: LeaseId; readonly keys: boolean }
   /** POST /members/promote/<id>: only the leader knows how far a learner is. */
-  | { readonly kind: 'member_promote'; readonly member: NodeId }
+  | { readonly kind: 'member_promote'; readonly ID: MemberId }
   /** GET /version */
   | { readonly kind: 'version' }
   /** GET /members/hashkv */
@@ -95,7 +100,7 @@ export function ownerOf(token: Token): number {
   return token % owners;
 }
 
-/** Log and publisher know by the order of their steps which one is done, so one token each is enough. */
+/** The log waits for all of its steps, and the publisher does one at a time, so one token each is enough. */
 export const walStepToken: Token = Owner.wal;
 export const publisherStepToken: Token = Owner.publisher;
 /** For what nobody waits for. */
@@ -129,8 +134,8 @@ export const Timer = {
 export class MarkedSyncs<Mark> implements Disk {
   private readonly disk: Disk;
   private readonly mark: (path: string) => Mark;
-  /** Oldest first: syncs complete in the order of their submission. */
-  private readonly underWay: Mark[] = [];
+  /** Oldest first. */
+  private readonly underWay: { readonly token: Token; readonly mark: Mark }[] = [];
 
   /** `mark`: called at the start of each sync, of a file or of a directory. */
   constructor(disk: Disk, mark: (path: string) => Mark) {
@@ -138,23 +143,24 @@ export class MarkedSyncs<Mark> implements Disk {
     this.mark = mark;
   }
 
-  /** The mark of the sync that has just completed. Call once for each. */
-  completed(): Mark | undefined {
-    return this.underWay.shift();
+  /** The mark of the sync that has just completed; of several with one token, the oldest. Call once for each. */
+  completed(token: Token): Mark | undefined {
+    const at = this.underWay.findIndex((sync) => sync.token === token);
+    return at < 0 ? undefined : this.underWay.splice(at, 1)[0]?.mark;
   }
 
   sync(path: string, token: Token): void {
-    this.underWay.push(this.mark(path));
+    this.underWay.push({ token, mark: this.mark(path) });
     this.disk.sync(path, token);
   }
 
   syncDirectory(path: string, token: Token): void {
-    this.underWay.push(this.mark(path));
+    this.underWay.push({ token, mark: this.mark(path) });
     this.disk.syncDirectory(path, token);
   }
 
-  write(path: string, offsetBytes: number, bytes: Uint8Array): void {
-    this.disk.write(path, offsetBytes, bytes);
+  write(path: string, offsetBytes: number, written: Uint8Array | BytesOnDemand): void {
+    this.disk.write(path, offsetBytes, written);
   }
 
   truncate(path: string, sizeBytes: number): void {

@@ -128,11 +128,11 @@ export class RaftLoop {
       return;
     }
     const firstNew = entries[0]?.index ?? Infinity;
-    const last = committedEntries.at(-1)?.index ?? 0;
-    const split =
-      last < firstNew
-        ? committedEntries.length
-        : committedEntries.findIndex(({ index }) => index >= firstNew);
+    if ((committedEntries.at(-1) as Entry).index < firstNew) {
+      if (which === 'on disk') host.applier.apply(committedEntries);
+      return;
+    }
+    const split = committedEntries.findIndex(({ index }) => index >= firstNew);
     const chosen = which === 'on disk' ? committedEntries.slice(0, split) : committedEntries.slice(split);
     if (chosen.length > 0) host.applier.apply(chosen);
   }

@@ -14,15 +14,16 @@ import {
   isAuthRequest,
   isRequestOp,
   revisionHeader,
+  rpcs,
   validateRequest,
 } from '../api/rpcs.ts';
 import { type ByteString, emptyByteString } from '../base/bytes.ts';
-import type { NodeId, RequestId } from '../base/ids.ts';
-import { nsPerMs, requestTimeoutMs } from '../limits.ts';
-import type { V2Request } from '../store/v2/request.ts';
+import { type NodeId, noNode, type RequestId } from '../base/ids.ts';
+import { nsPerMs, v2TreeBytesMax } from '../limits.ts';
+import { bytesAddedBy, type V2Request } from '../store/v2/request.ts';
 import { etcdVersion } from '../version.ts';
-import { growthBytes, isReadOnly, refusal } from './apply.ts';
-import { withHashedPassword } from './apply_auth.ts';
+import { denial, growsItself, growthBytes, isPathTooLong, isReadOnly, refusal } from './apply.ts';
+import { isCheckedWhenCommitted, withHashedPassword } from './apply_auth.ts';
 import { applyRequest } from './apply_kv.ts';
 import { LeaseRequests } from './leases.ts';
 import {
@@ -36,7 +37,9 @@ import {
 import { changeMembers, listMembers, onPromotionAnswer, promotion } from './member_changes.ts';
 import {
   type Invocation,
+  isAmongOthers,
   isLeader,
+  otherPrograms,
   propose,
   type RequestContext,
   timeoutOf,
@@ -66,13 +69,17 @@ export class ClientRequests {
     this.maintenance = new MaintenanceRequests(context, tokens);
   }
 
+  private get timeoutNs(): number {
+    return this.context.config.requestTimeoutMs * nsPerMs;
+  }
+
   onRequest(id: RequestId, request: ClientRequest, token: ByteString | undefined): void {
     const refused = this.refuse(request);
     if (refused !== null) {
       this.context.respond({ id }, refused);
       return;
     }
-    const deadlineNs = this.context.ports.clock.nowNs() + requestTimeoutMs * nsPerMs;
+    const deadlineNs = this.context.ports.clock.nowNs() + this.timeoutNs;
     this.admit({ id, request, token, deadlineNs });
   }
 
@@ -89,11 +96,16 @@ export class ClientRequests {
 
   /** A write of the v2 API, or a read that is to go through the log. It is not subject to v3's auth. */
   onV2Request(id: RequestId, request: V2Request): void {
-    const { proposer, ports } = this.context;
+    const { proposer, ports, state } = this.context;
     const startedNs = ports.clock.nowNs();
-    const deadlineNs = startedNs + requestTimeoutMs * nsPerMs;
-    const invocation: V2Invocation = { id, auth: null, startedNs, deadlineNs, forV2: true };
-    const fits = proposer.proposeV2(request, startedNs, { kind: 'v2', invocation });
+    const deadlineNs = startedNs + this.timeoutNs;
+    const isTooLong = isPathTooLong(request.path);
+    const bytes = isTooLong ? 0 : bytesAddedBy(state.v2, request);
+    const invocation: V2Invocation = { id, auth: null, startedNs, deadlineNs, forV2: true, bytes };
+    if (bytes > 0 && state.v2.treeBytes + proposer.v2Bytes + bytes > v2TreeBytesMax)
+      return this.context.respond(invocation, errors.noSpace);
+    const waiter = { kind: 'v2', invocation } as const;
+    const fits = !isTooLong && proposer.proposeV2(request, startedNs, waiter);
     if (!fits) this.context.respond(invocation, errors.requestTooLarge);
   }
 
@@ -101,7 +113,7 @@ export class ClientRequests {
     const { state, ports, applier } = this.context;
     const { id, request, token, deadlineNs } = arrival;
     const nowNs = ports.clock.nowNs();
-    const given = tokenless.has(request.kind) ? undefined : token;
+    const given = rpcs[request.kind].needs === 'nothing' ? undefined : token;
     if (given !== undefined && state.auth.awaitedIndex(given) > applier.appliedIndex) {
       this.awaitingToken.push(arrival);
       return;
@@ -113,12 +125,27 @@ export class ClientRequests {
         id,
         request,
         auth: info.value,
-        startedNs: deadlineNs - requestTimeoutMs * nsPerMs,
+        startedNs: deadlineNs - this.timeoutNs,
         deadlineNs,
       });
   }
 
+  /**
+   * Not all that a user needs a right for is looked at again when it is committed (`checkCommitted`): who may not have it done is refused
+   * here. But another member may have applied already what allows it, so that is made sure of first, as for a linearizable read.
+   */
   private route(invocation: Invocation): void {
+    const { state, reads, ports } = this.context;
+    const { auth, request } = invocation;
+    const isAskedLater =
+      !state.auth.enabled ||
+      !concernsAll(request) ||
+      isCheckedWhenCommitted(request, isAmongOthers(this.context));
+    if (isAskedLater || denial(state, auth, request) === null) this.send(invocation);
+    else reads.add(invocation, ports.clock.nowNs());
+  }
+
+  private send(invocation: Invocation): void {
     const { context } = this;
     const { request } = invocation;
     switch (request.kind) {
@@ -132,7 +159,7 @@ export class ClientRequests {
         context.reads.add(invocation, context.ports.clock.nowNs());
         return;
       case 'lease_grant':
-        if (!this.exceedsQuota(invocation)) this.leases.grant(invocation);
+        if (!this.refusedForSpace(invocation)) this.leases.grant(invocation);
         return;
       case 'lease_keep_alive':
       case 'lease_time_to_live':
@@ -154,8 +181,8 @@ export class ClientRequests {
   private local(invocation: Invocation): void {
     const { context } = this;
     const { request } = invocation;
-    const refused = refusal(context.state, invocation.auth, request);
-    if (refused !== null) context.respond(invocation, refused);
+    const denied = denial(context.state, invocation.auth, request);
+    if (denied !== null) context.respond(invocation, denied);
     else if (request.kind === 'defragment') this.maintenance.defragment(invocation);
     else if (request.kind === 'move_leader') this.maintenance.moveLeader(invocation);
     else context.respond(invocation, this.answer(request));
@@ -185,19 +212,35 @@ export class ClientRequests {
 
   private proposeWrite(invocation: Invocation): void {
     const { context } = this;
-    if (this.exceedsQuota(invocation) || !isRaftRequest(invocation.request)) return;
+    if (this.refusedForSpace(invocation) || !isRaftRequest(invocation.request)) return;
     const request = isAuthRequest(invocation.request)
-      ? withHashedPassword(context.state.auth, invocation.request)
+      ? withHashedPassword(context.state.auth, invocation.request, (password) => this.passwordFor34(password))
       : invocation.request;
     if (isRaftRequest(request)) propose(context, request, { kind: 'client', invocation });
   }
 
+  /**
+   * What an etcd 3.4 is to take for the password: it does not look for the hash, and without anything it would let in whoever gives an empty one.
+   * If nobody is known to be one, but somebody might, that is a password which nobody has.
+   */
+  private passwordFor34(password: ByteString): ByteString {
+    const programs = otherPrograms(this.context);
+    if (programs.includes('etcd')) return password;
+    if (!programs.includes('unknown')) return emptyByteString;
+    const { log, random } = this.context.ports;
+    const what = 'a password was set while a member was not reached';
+    log.line('info', `auth: ${what}: if that one is an etcd 3.4, it must be set again to be valid there`);
+    return Array.from({ length: 4 }, () => random.below(2 ** 32).toString(16)).join('-') as ByteString;
+  }
+
   /** A write that would not fit is refused here, and an alarm raised for all members (etcd: quotaKVServer). */
-  private exceedsQuota(invocation: Invocation): boolean {
+  private refusedForSpace(invocation: Invocation): boolean {
     const { config, state } = this.context;
     const growth = growthBytes(invocation.request);
-    if (growth === 0 || state.backend.sizeBytes + growth < config.quotaBytes) return false;
-    this.raiseNoSpace();
+    const fits = growth === 0 || state.backend.sizeBytes + growth < config.quotaBytes;
+    const isRefusedLater = growth === 0 || !state.alarms.has('NOSPACE') || growsItself(invocation.request);
+    if (fits && isRefusedLater) return false;
+    if (!fits) this.raiseNoSpace();
     this.context.respond(invocation, errors.noSpace);
     return true;
   }
@@ -217,8 +260,13 @@ export class ClientRequests {
     const { context } = this;
     const { request } = invocation;
     if (request.kind === 'authenticate') checkPassword(context, invocation);
-    else if (isLeaseTime(request)) this.leases.answer(invocation);
-    else if (isRequestOp(request)) {
+    else if (concernsAll(request)) {
+      // Another member has asked for its own client.
+      const denied = invocation.forPeer === true ? null : denial(context.state, invocation.auth, request);
+      if (denied !== null) context.respond(invocation, denied);
+      else if (isLeaseTime(request) && isLeader(context)) this.leases.answer(invocation);
+      else this.send(invocation);
+    } else if (isRequestOp(request)) {
       const { store, lessor } = context.state;
       const refused = refusal(context.state, invocation.auth, request);
       context.respond(invocation, refused ?? applyRequest(store, request, lessor));
@@ -237,15 +285,16 @@ export class ClientRequests {
     } else context.respond(invocation, response);
   }
 
-  /** Serves the reads that waited for what is applied now, and lets in whom it made known. */
-  onProgress(): void {
+  /** Serves the reads that waited for what is applied now, and lets in whom it made known. Returns whether there was anybody. */
+  onProgress(): boolean {
     const { reads, applier, ports } = this.context;
-    for (const invocation of reads.takeReady(applier.appliedIndex, ports.clock.nowNs()))
-      this.serve(invocation);
-    if (this.awaitingToken.length === 0) return;
+    const isReady = reads.isReady(applier.appliedIndex);
+    if (isReady) for (const invocation of reads.takeReady(ports.clock.nowNs())) this.serve(invocation);
+    if (this.awaitingToken.length === 0) return isReady;
     const arrivals = this.awaitingToken;
     this.awaitingToken = [];
     for (const arrival of arrivals) this.admit(arrival);
+    return true;
   }
 
   onLeaderChanged(): void {
@@ -291,21 +340,23 @@ export class ClientRequests {
   /** Proposes what waits for a leader. What raft dropped is in no log: the client may try again. */
   flush(): void {
     const { proposer, node, ports } = this.context;
+    if (!proposer.isReady(node)) return;
     for (const { invocation } of proposer.flush(node, ports.clock.nowNs())) {
       this.context.respond(invocation, errors.proposalDropped);
     }
   }
 }
 
-/** Answered to anybody, with any token or none, as in etcd: a lease can be renewed after the token that it was granted with has ended. */
-const tokenless: ReadonlySet<string> = new Set<ClientRequest['kind']>([
-  'authenticate',
-  'status',
-  'lease_keep_alive',
-  'lease_leases',
-  'member_list',
-  'move_leader',
-]);
+/** Whether it goes through the log, so that every member does it. */
+function isProposed(request: ClientRequest): boolean {
+  return isRaftRequest(request) && !(isRequestOp(request) && isReadOnly(request));
+}
+
+/** More than this member's own state decides about it: the log, or the leader's clock. */
+function concernsAll(request: ClientRequest): boolean {
+  const isOfMembers = request.kind.startsWith('member_') && request.kind !== 'member_list';
+  return isOfMembers || isLeaseTime(request) || isProposed(request);
+}
 
 function isLeaseTime({ kind }: ClientRequest): boolean {
   return kind === 'lease_keep_alive' || kind === 'lease_time_to_live';
@@ -379,14 +430,14 @@ export class PeerRequests {
       answer({ kind: 'version', server: etcdVersion, cluster: state.membership.version ?? '' });
     } else if (call.kind === 'hash_kv') answer(this.context.corruption.answer(call.revision));
     else if (call.kind === 'member_promote')
-      this.promote(this.invocationFor(id, promoteRequest(state.ids.foreign(call.member))), call.member);
+      this.promote(this.invocationFor(id, promoteRequest(call.ID)), state.ids.find(call.ID) ?? noNode);
     else this.context.requests.leases.time(this.invocationFor(id, leaseRequest(call)));
   }
 
   /** What another member's client asked, to be answered to that member. */
   private invocationFor(id: RequestId, request: ClientRequest): Invocation {
     const startedNs = this.context.ports.clock.nowNs();
-    const deadlineNs = startedNs + requestTimeoutMs * nsPerMs;
+    const deadlineNs = startedNs + this.context.config.requestTimeoutMs * nsPerMs;
     return { id, request, auth: null, startedNs, deadlineNs, forPeer: true };
   }
 

@@ -8,7 +8,7 @@
 import { errors } from '../api/errors.ts';
 import { type ClientResponse, withMember } from '../api/rpcs.ts';
 import { type NodeId, noNode } from '../base/ids.ts';
-import { batchIntervalMs, linkSilenceMs, nsPerMs, purgeIntervalMs, snapshotsInFlightMax } from '../limits.ts';
+import { linkSilenceMs, nsPerMs } from '../limits.ts';
 import type { Token } from '../ports.ts';
 import type { Snapshot } from '../raft/entry.ts';
 import type { ConfChange } from '../raft/membership.ts';
@@ -29,6 +29,7 @@ import { membersChanged, membershipErrorResponse } from './member_changes.ts';
 import type { Gauges, MemberObserver } from './observer.ts';
 import {
   type Answerable,
+  isAmongOthers,
   isLeader,
   PeerCalls,
   PeerLinks,
@@ -85,7 +86,7 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
   private readonly snapDbs: SnapDbs;
   private readonly maker: SnapshotMaker;
   private readonly inbox: SnapshotInbox;
-  private readonly outbox = new SnapshotOutbox();
+  private readonly outbox: SnapshotOutbox;
   /** Steps of the backend before may still complete; it is closed and does nothing about them. */
   private replacedBackend: Backend | null = null;
   private ending: CleanStop | null = null;
@@ -117,7 +118,11 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
     this.snapDbs = snapDbs;
     this.lastTickNs = ports.clock.nowNs();
     this.purgedAtNs = this.lastTickNs;
-    this.proposer = new Proposer(config.id, () => state.membership.list());
+    this.proposer = new Proposer(
+      config.id,
+      () => state.membership.list(),
+      () => isAmongOthers(this),
+    );
     this.reads = new ReadQueue(node);
     this.peers = new PeerCalls(ports.network);
     this.applier = new Applier(this);
@@ -131,6 +136,7 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
     this.peerRequests = new PeerRequests(this);
     this.inbox = new SnapshotInbox(snapDbs, tokens, config.bugs);
     const making = { storage, wal, snapshotter, snapDbs, tokens, config, observer };
+    this.outbox = new SnapshotOutbox(config.releaseDelayAfterSnapshotMs);
     this.maker = new SnapshotMaker(making, snapshot?.metadata.index ?? 0);
     const { bugs, failpoint } = config;
     this.loop = new RaftLoop({
@@ -155,15 +161,15 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
 
   /** Call after every input: lets out what it brought about, until there is nothing more that needs no waiting. */
   advance(): void {
-    let first = true;
-    for (;;) {
+    for (let first = true; ; first = false) {
       this.requests.flush();
       if (!this.loop.pump() && !first) break;
-      first = false;
-      this.requests.onProgress();
+      const served = this.requests.onProgress();
       if (this.watches.clients.size > 0) this.watches.flush();
       if (this.state.store.compacting) this.compactor.arm();
       if (this.v2MayExpire && isLeader(this)) this.armV2Clock();
+      // Nothing else can have given raft more to do.
+      if (!served && !this.proposer.isReady(this.node)) break;
     }
     this.armCommit();
   }
@@ -213,15 +219,16 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
   private armCommit(): void {
     if (this.commitTimerArmed || this.state.backend.pendingOperations === 0) return;
     this.commitTimerArmed = true;
-    this.ports.clock.armTimer(Timer.commit, batchIntervalMs * nsPerMs);
+    this.ports.clock.armTimer(Timer.commit, this.config.batchIntervalMs * nsPerMs);
   }
 
   /** Removes files that nobody needs any more, now and then. */
   private purge(nowNs: number): void {
+    const { purgeIntervalMs, walFilesKept, snapshotFilesKept } = this.config;
     if (nowNs - this.purgedAtNs < purgeIntervalMs * nsPerMs) return;
     this.purgedAtNs = nowNs;
-    this.wal.purge();
-    this.snapshotter.purge();
+    this.wal.purge(walFilesKept);
+    this.snapshotter.purge(snapshotFilesKept);
   }
 
   /**
@@ -287,12 +294,7 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
   /** Fills in how full the queues are and how far the state is. */
   measure(into: Gauges): void {
     const { node, state, applier, proposer, reads } = this;
-    into.inflightMessages = 0;
-    if (node.role === 'leader') {
-      for (const { inflights } of node.raft.progress.values()) {
-        if (inflights.count > into.inflightMessages) into.inflightMessages = inflights.count;
-      }
-    }
+    into.inflightMessages = node.raft.inflightsMost;
     into.appliedIndex = applier.appliedIndex;
     into.unappliedEntries = node.commitIndex - into.appliedIndex;
     into.overdueNs = this.lastTickNs - Math.min(proposer.oldestDeadlineNs, reads.oldestDeadlineNs);
@@ -383,7 +385,7 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
     const { appliedIndex: index, appliedTerm, confState } = this.applier;
     // After a start the backend may hold more than is known to be committed: then the message would name an older state than it brings.
     const isAhead = this.state.consistentIndex.position.index > index;
-    if (isAhead || this.outbox.sending >= snapshotsInFlightMax) {
+    if (isAhead || this.outbox.sending >= this.config.snapshotsInFlightMax) {
       this.node.reportSnapshot(to, 'failure');
       return;
     }

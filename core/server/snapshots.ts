@@ -6,7 +6,7 @@
  */
 import type { NodeId } from '../base/ids.ts';
 import { type BugSwitches, noBugs } from '../bugs.ts';
-import { nsPerMs, releaseDelayAfterSnapshotMs } from '../limits.ts';
+import { nsPerMs } from '../limits.ts';
 import { DiskError, type Token } from '../ports.ts';
 import type { ConfState, Snapshot } from '../raft/entry.ts';
 import { type MemoryStorage, RaftError } from '../raft/log.ts';
@@ -206,8 +206,14 @@ function whyUnfit(database: () => Uint8Array): string | null {
  * or its receiver would need the next snapshot at once.
  */
 export class SnapshotOutbox {
+  private readonly releaseDelayNs: number;
   private readonly underWay: NodeId[] = [];
   private readonly releasedAtNs: number[] = [];
+
+  /** `releaseDelayMs`: the while. */
+  constructor(releaseDelayMs: number) {
+    this.releaseDelayNs = releaseDelayMs * nsPerMs;
+  }
 
   get sending(): number {
     return this.underWay.length;
@@ -222,7 +228,7 @@ export class SnapshotOutbox {
     const position = this.underWay.indexOf(to);
     if (position < 0) return false;
     this.underWay.splice(position, 1);
-    if (delivered) this.releasedAtNs.push(nowNs + releaseDelayAfterSnapshotMs * nsPerMs);
+    if (delivered) this.releasedAtNs.push(nowNs + this.releaseDelayNs);
     return true;
   }
 

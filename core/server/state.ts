@@ -19,8 +19,8 @@ import {
   toBytes,
   toText,
 } from '../base/bytes.ts';
-import type { NodeId, NodeIdTable } from '../base/ids.ts';
-import { ProtobufReader, ProtobufWriter } from '../base/protobuf.ts';
+import { type NodeId, type NodeIdTable, noNode } from '../base/ids.ts';
+import { enumNumber, ProtobufReader, ProtobufWriter } from '../base/protobuf.ts';
 import { type BugSwitches, noBugs } from '../bugs.ts';
 import { learnersMax } from '../limits.ts';
 import type { Snapshot } from '../raft/entry.ts';
@@ -49,6 +49,7 @@ import {
   removedMembersKey,
 } from '../store/v2/membership_keys.ts';
 import { V2Store } from '../store/v2/store.ts';
+import type { WatchLimits } from '../store/watch/watch_stream.ts';
 import { WatchableStore } from '../store/watch/watchable_store.ts';
 import type { MemberConfig } from './config.ts';
 
@@ -61,6 +62,17 @@ interface StateParts {
   readonly hasher: PasswordHasher;
   /** Seconds. */
   readonly minTtl: number;
+}
+
+function watchLimitsOf(config: MemberConfig): WatchLimits {
+  return {
+    channelSlots: config.watchChannelSlots,
+    controlSlots: config.watchControlSlots,
+    watchersPerSync: config.watchersPerSync,
+    batchRevisionsMax: config.watchBatchRevisionsMax,
+    progressIntervalMs: config.watchProgressIntervalMs,
+    responseBytesMax: config.watchResponseBytesMax,
+  };
 }
 
 /** All of it, and who watches it. Throws what its parts throw on damage. */
@@ -92,15 +104,16 @@ export class MemberState {
       minTtl: parts.minTtl,
       checkpoints: config.leaseCheckpoints,
       checkpointIntervalMs: config.leaseCheckpointMs,
+      checkpointBatchMax: config.leaseCheckpointBatchMax,
       persistCheckpoints: config.persistLeaseCheckpoints,
       bugs,
     });
     // Before the keys, which are attached to leases.
     this.lessor.recover(backend);
-    this.store = MvccStore.open(backend, this.lessor, failpoint, bugs);
+    this.store = MvccStore.open(backend, this.lessor, failpoint, bugs, config.pairCacheBytesMax);
     this.alarms.recover(backend);
     this.auth = AuthStore.open(backend, { tokens: parts.tokens, hasher: parts.hasher, bugs });
-    this.watches = new WatchableStore(this.store, {}, bugs);
+    this.watches = new WatchableStore(this.store, watchLimitsOf(config), bugs);
     this.store.onWrite = (revision, changes) => this.watches.onWrite(revision, changes);
   }
 
@@ -122,10 +135,14 @@ export class MemberState {
   }
 
   private recoverTree(): void {
-    if (this.snapshot === null) return;
-    this.v2.recovery(this.snapshot.data);
-    readMembership(this.v2, this.membership);
+    if (this.snapshot !== null) readTree(this.snapshot, this.v2, this.membership);
   }
+}
+
+/** Throws V2SnapshotError on what is no tree, or has members that can't be read. */
+export function readTree({ data }: Snapshot, v2: V2Store, membership: Membership): void {
+  v2.recovery(data);
+  readMembership(v2, membership);
 }
 
 // --- alarms
@@ -146,6 +163,10 @@ class Alarms {
       return true;
     });
     view.end();
+  }
+
+  get count(): number {
+    return this.raised.size;
   }
 
   has(type: AlarmType): boolean {
@@ -185,20 +206,20 @@ class Alarms {
 function keyOf({ memberID, alarm }: AlarmMember): ByteString {
   const writer = new ProtobufWriter();
   if (memberID !== 0n) writer.uint64(1, memberID);
-  writer.varintNonZero(2, alarmType.names.indexOf(alarm));
+  writer.varintNonZero(2, enumNumber(alarmType.names, alarm));
   return fromBytes(writer.finish());
 }
 
 function readKey(bytes: Uint8Array): AlarmMember {
   const reader = new ProtobufReader(bytes);
   let memberID = 0n;
-  let type = 0;
+  let alarm: AlarmType = 'NONE';
   while (reader.next()) {
     if (reader.field === 1) memberID = reader.uint64();
-    else if (reader.field === 2) type = reader.uint();
+    else if (reader.field === 2) alarm = reader.enumValue(alarmType.names);
     else reader.skip();
   }
-  return { memberID, alarm: alarmType.names[type] ?? 'NONE' };
+  return { memberID, alarm };
 }
 
 // --- who is in the cluster
@@ -215,7 +236,13 @@ export interface ClusterMember {
 
 /** Why a conf change can't be made. */
 export type MembershipError =
-  'idRemoved' | 'idExists' | 'idNotFound' | 'peerUrlExists' | 'memberNotLearner' | 'tooManyLearners';
+  | 'idRemoved'
+  | 'idExists'
+  | 'idNotFound'
+  | 'peerUrlExists'
+  | 'memberNotLearner'
+  | 'tooManyLearners'
+  | 'lastVoter';
 
 /** What is new about a member. */
 type MemberChange = 'added' | 'promoted' | 'raftAttributes' | 'attributes';
@@ -265,7 +292,8 @@ export class Membership {
   }
 
   isRemoved(id: NodeId): boolean {
-    return this.removedIds.has(id);
+    // Asked for every message, and mostly nobody was.
+    return this.removedIds.size > 0 && this.removedIds.has(id);
   }
 
   /** Members that were removed, ascending: their ids never come back. */
@@ -277,8 +305,13 @@ export class Membership {
   check(change: ConfChange): MembershipError | null {
     const { type, nodeId } = change;
     if (this.removedIds.has(nodeId)) return 'idRemoved';
+    if (nodeId === noNode) return 'idNotFound';
     const known = this.byId.get(nodeId);
-    if (type === ConfChangeType.removeNode) return known === undefined ? 'idNotFound' : null;
+    if (type === ConfChangeType.removeNode) {
+      if (known === undefined) return 'idNotFound';
+      // Without voters there is no raft: members of etcd end over it.
+      return this.list().some(({ id, isLearner }) => id !== nodeId && !isLearner) ? null : 'lastVoter';
+    }
     const fields = decodeFields(change);
     if (type === ConfChangeType.updateNode) {
       if (known === undefined) return 'idNotFound';
@@ -479,7 +512,8 @@ function nodeAt(v2: V2Store, path: ByteString): NodeView | null {
 }
 
 const removedText = toBytes(fromText('removed'));
-const versionKey = fromText('clusterVersion');
+/** In the backend's bucket `cluster`. */
+export const clusterVersionName = fromText('clusterVersion');
 
 /** Keeps the membership in the backend's buckets `members`, `members_removed` and `cluster`. */
 export class BackendSink implements MembershipSink {
@@ -503,7 +537,7 @@ export class BackendSink implements MembershipSink {
   }
 
   onVersion(version: string): void {
-    this.tx.put(Buckets.cluster, versionKey, toBytes(fromText(version)));
+    this.tx.put(Buckets.cluster, clusterVersionName, toBytes(fromText(version)));
   }
 }
 

@@ -5,7 +5,7 @@
 import { errors } from '../api/errors.ts';
 import type { WatchRequest, WatchResponse } from '../api/watch.ts';
 import { type ByteString, fromText } from '../base/bytes.ts';
-import { nsPerMs, watchSyncIntervalMs, watchVictimIntervalMs } from '../limits.ts';
+import { nsPerMs } from '../limits.ts';
 import type { StreamId } from '../ports.ts';
 import type { AuthErrorName } from '../store/auth/errors.ts';
 import type { WatchResponse as Answer } from '../store/watch/messages.ts';
@@ -89,6 +89,7 @@ export class Watches {
       if (client !== undefined) this.serve(client);
     }
     const { clock } = this.context.ports;
+    const { watchSyncIntervalMs, watchVictimIntervalMs } = this.context.config;
     if (!this.syncArmed && watches.unsyncedCount > 0) {
       this.syncArmed = true;
       clock.armTimer(Timer.watchSync, watchSyncIntervalMs * nsPerMs);
@@ -141,7 +142,7 @@ export class Watches {
     else if (request.kind === 'progress') {
       this.context.config.failpoint('beforeProgressIfSync');
       stream.requestProgress();
-    } else {
+    } else if (request.kind === 'create') {
       const refusal = this.refusalOf(token, request.create.key, request.create.range_end);
       if (refusal === null) stream.create(request.create);
       else stream.refuse(refusal);

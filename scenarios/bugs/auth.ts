@@ -294,7 +294,7 @@ const txnHalfChecked: PlantedBug = {
   cause:
     'The check of a txn went through its operations and asked for each whether its keys are permitted. It knew gets, puts and deletes. A txn inside the txn, allowed since 3.3, was none of these and was passed over with everything in it; and of a put it looked at the key alone, not at the previous pair that it returns or at the lease that it hangs the key on. The right code checks every operation in full, however deep it is nested.',
   guarantee: 'Nobody reads or writes what no role of his allows (etcd, role-based access control).',
-  check: 'permissions hold',
+  check: 'users and roles',
   missed:
     'Every member does the same, and the store is consistent. Nobody but an attacker sends such requests, so ordinary traffic never shows it.',
   lesson: 'A check by cases must refuse the case that it does not know.',

@@ -270,7 +270,7 @@ const snapshotLeftByAckOnly: PlantedBug = {
   cause:
     'While a follower is sent a snapshot, the leader sends it nothing else. With this bug the leader goes on waiting until the follower acknowledges the snapshot’s index: neither the report that the snapshot has arrived nor an acknowledgement from which the log could go on ends the wait. If that one acknowledgement is lost, nothing will ever make the follower send another.',
   guarantee: 'A follower that is up and connected catches up (Raft paper 5.3: the leader retries for ever).',
-  check: 'members agree in the end',
+  check: 'nobody stands still without a reason',
   missed:
     'A quorum goes on without the follower, every request is answered; it merely never gets another entry, until the leader changes.',
   lesson: 'A wait for one message is a deadlock in a network that may lose it.',

@@ -42,7 +42,7 @@ const silentToLowerLeader: PlantedBug = {
       },
       sometimes: [],
     },
-    seed: '1',
+    seed: '2',
     hunt: ['one-kind-of-message'],
   },
 };
@@ -57,7 +57,7 @@ const silentToLowerPrevote: PlantedBug = {
     'Pre-votes raise nobody’s term, so members can wait for each other in different terms: one with a higher term and a shorter log, which nobody elects, and one with the longer log, whose pre-vote asks about a term that the first has passed already. A refusal would tell it the term it needs. With this bug it gets no answer, asks for ever, and nobody leads.',
   guarantee:
     'When a quorum is up and connected, somebody is elected within a bounded time (Raft thesis 9.6: liveness).',
-  check: 'progress after healing',
+  check: 'nobody stands still without a reason',
   missed: 'No promise about data is broken. Only a check that asks for progress sees that nothing happens.',
   lesson: 'Silence is no answer: refuse, and say why.',
   script: {
@@ -262,7 +262,7 @@ const learnerRefusesVote: PlantedBug = {
   cause:
     'A learner that was promoted hears of it last: the change takes effect for those who applied it, and the new voter’s voice is counted in every quorum from then on. With this bug it refuses to vote until it has applied the change itself. If it is needed for the quorum there is no leader, and without a leader it never gets to apply the change.',
   guarantee: 'When a quorum is up and connected, somebody is elected within a bounded time (liveness).',
-  check: 'progress after healing',
+  check: 'nobody stands still without a reason',
   missed: 'Nothing wrong is ever said; the cluster just stands still with a majority of its voters running.',
   lesson: 'Who asks for a vote may know more of the membership than who is asked.',
   script: {

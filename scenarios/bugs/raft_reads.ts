@@ -169,7 +169,7 @@ const leaseReads: PlantedBug = {
     'A leader that heard from a quorum lately answers reads without asking again, since the others wait at least an election timeout before they elect another. That counts ticks on two clocks, from two beginnings: a leader whose process stands still, whose clock is slow, or who looks for its quorum only now and then, believes in a lease that is over for everybody else, and answers with what was true before its successor’s writes.',
   guarantee:
     'A read sees every write that was acknowledged before it began (etcd API, strict serializability).',
-  check: 'linearizability',
+  check: 'reads are confirmed after they came',
   missed:
     'On healthy machines it is right every time, and faster; a benchmark can’t tell it from the right one.',
   lesson: 'A lease is a bet on clocks; a process can stand still between looking at one and answering.',

@@ -296,7 +296,7 @@ const defragRacesSnapshot: PlantedBug = {
         { goal: 'a snapshot replaced a member’s state', when: (facts) => facts.snapshotsInstalled > 0 },
       ],
     },
-    seed: '1',
+    seed: '6',
     hunt: ['defrag-storm'],
   },
 };

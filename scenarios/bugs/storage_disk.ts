@@ -97,7 +97,7 @@ const tornTailIsFatal: PlantedBug = {
       },
       sometimes: [{ goal: 'a torn tail was cut off', when: (facts) => facts.repairedBytes > 0 }],
     },
-    seed: '2',
+    seed: '12',
     hunt: ['power-failure', 'crash-storm'],
   },
 };
@@ -296,7 +296,7 @@ const pageFreedEarly: PlantedBug = {
       'It starts again, from the commit before.',
     ],
     scenario: halfCommitted('bug-page-freed-early', 'beforeSyncDataPages'),
-    seed: '1',
+    seed: '2',
     hunt: ['failpoint-swarm', 'defrag-storm'],
   },
 };

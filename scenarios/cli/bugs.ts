@@ -7,6 +7,7 @@ import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { pathToFileURL } from 'node:url';
+import { printError } from '../../core/real/host/printing.ts';
 import type { RunInfo, Violation } from '../../sim/trace/run_info.ts';
 import { amended, type Finding, type Hunted, huntRuns, isCaught } from '../bugs/hunt.ts';
 import { hunted } from '../bugs/hunted.ts';
@@ -166,9 +167,7 @@ function openTimeline(timeline: string | null): void {
   if (timeline === null) throw new UsageError('--open: there is no timeline to open.');
   const [program = 'xdg-open', ...args] = openers[process.platform] ?? ['xdg-open'];
   const child = spawn(program, [...args, timeline], { stdio: 'ignore', detached: true });
-  child.on('error', () =>
-    process.stderr.write(`--open: there is no ${program} here: open ${timeline} yourself\n`),
-  );
+  child.on('error', () => printError(`--open: there is no ${program} here: open ${timeline} yourself\n`));
   child.unref();
 }
 

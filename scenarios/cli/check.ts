@@ -3,13 +3,14 @@
  * the digests.
  */
 import { spawnSync } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { gunzipSync } from 'node:zlib';
+import { gzipSync } from 'node:zlib';
 import { packageRoot } from '../../core/real/config/package_root.ts';
-import type { EtcdOperation, WatchRecord } from '../../sim/checkers/history/etcd_history.ts';
+import { printError } from '../../core/real/host/printing.ts';
 import { HistoryFormatError } from '../../sim/checkers/history/file_reading.ts';
+import type { EtcdOperation, WatchRecord } from '../../sim/checkers/history/etcd_history.ts';
 import {
   joinClients,
   parseRobustnessOperations,
@@ -24,10 +25,14 @@ import {
   parseRecorded,
   type Recorded,
 } from '../../sim/checkers/judge.ts';
+import type { Budget } from '../../sim/checkers/linearizability/model.ts';
+import { pictureSvg } from '../../sim/checkers/transactions/levels.ts';
+import { encodeRunFile } from '../../sim/trace/codec.ts';
 import { inSeconds } from '../../sim/trace/moment_text.ts';
 import { findScenario } from '../catalogue.ts';
 import {
   type Command,
+  flagInteger,
   flagText,
   onePositional,
   type Parsed,
@@ -36,12 +41,18 @@ import {
   printJson,
 } from './command.ts';
 import { escapedHtml, grouped, plural, type Style, styleFor, wrapped } from './format.ts';
-import { exitCodes, failureReason, UsageError } from './mistakes.ts';
+import { historyTimeline } from './history_timeline.ts';
+import { brokenBy, exitCodes, failureReason, UsageError } from './mistakes.ts';
+import { readOpened, standardInput } from './opened_file.ts';
 import { execute } from './run.ts';
-import { runChoice, runFlags, scenarioChosen } from './which_run.ts';
+import { timelinePage } from './run_files.ts';
+import { flagDurationMs, runChoice, runFlags, scenarioChosen } from './which_run.ts';
+
+const memoryDefaultMb = 1000;
+const memoryMaxMb = 1_000_000;
 
 export const check: Command = {
-  help: `usage: detcd check FILE... [--model NAME] [--explain] [--html OUT] [--json]
+  help: `usage: detcd check FILE... [--model NAME] [--time T] [--memory MB] [--explain] [--html OUT] [--json]
        detcd check --determinism SCENARIO [--seed N] [--members N] [--clients N] [--duration T] [--bug ID] [--json]
 
 Judges histories that were recorded of an etcd, or of another store: one line for each file, and a total. Reads detcd's JSON
@@ -51,8 +62,10 @@ FILE may be packed with gzip; - is the standard input. If one can't be judged, t
 
   --model NAME      what to judge a history as (default: what suits the file):
 ${wrapped(modelNames.join(', '), ' '.repeat(20))}
+  --time T          for each file, as 30s or 5m; then what is not decided is undecided (default: 10s)
+  --memory MB       that a search may take, about (default: ${memoryDefaultMb})
   --explain         tell of each violation why no order explains it
-  --html OUT        write the verdicts and explanations as a page
+  --html OUT        write the verdicts and explanations as a page, with a timeline of each history beside it
   --json            print the verdicts and explanations as JSON
 
 With --determinism: runs the scenario twice in this process and once in a new one, and compares the digests over all their events.
@@ -78,14 +91,28 @@ exit codes: 0 all linearizable (all the same), 1 not, 3 undecided, 2 a mistake o
 
 const historyFlags = {
   model: { type: 'string' },
+  time: { type: 'string' },
+  memory: { type: 'string' },
   explain: { type: 'boolean' },
   html: { type: 'string' },
 } as const;
 
 // --- histories
 
-/** Steps that a search may take per key, or per history; beyond, the answer is "unknown". */
-const stepsMax = 50_000_000;
+const timeDefaultMs = 10_000;
+/** What a search keeps of a configuration: that it has been there, and what led there. */
+const bytesPerEntry = 100;
+
+/** What judging a file may cost: a clock that begins now, and memory. */
+function budgetOf(parsed: Parsed): Budget {
+  const endMs = performance.now() + (flagDurationMs(parsed, 'time') ?? timeDefaultMs);
+  const megabytes = flagInteger(parsed, 'memory', 1, memoryMaxMb) ?? memoryDefaultMb;
+  return {
+    stepsMax: Number.MAX_SAFE_INTEGER,
+    entriesMax: Math.floor((megabytes * 1e6) / bytesPerEntry),
+    isOver: () => performance.now() > endMs,
+  };
+}
 
 function checkFiles(parsed: Parsed): number {
   const files = parsed.positionals;
@@ -97,18 +124,24 @@ function checkFiles(parsed: Parsed): number {
   const model = modelNamed(flagText(parsed, 'model'));
   const style = styleFor(process.stdout);
   const json = parsed.values['json'] === true;
+  const page = flagText(parsed, 'html');
   const checked: CheckedFile[] = [];
   const refused: RefusedFile[] = [];
   const results = files.map((file) => {
-    const each = checkFile(file, model === undefined ? { stepsMax } : { stepsMax, model });
+    const budget = budgetOf(parsed);
+    const each = checkFile(file, model === undefined ? budget : { ...budget, model });
     if ('error' in each) {
-      process.stderr.write(`${each.error}\n`);
+      printError(`${each.error}\n`);
       refused.push(each);
       return each;
     }
-    checked.push(each);
+    const { file: path, judgement: verdict } = each;
+    const timeline = page === undefined ? null : writeTimeline(page, checked.length + 1, each);
+    checked.push({ file: path, judgement: verdict, timeline });
     if (!json) printFile(each, parsed.values['explain'] === true, style);
-    return { file, ...each.judgement };
+    // The order of a million operations is nobody's to read.
+    const { order: _, ...judgement } = each.judgement;
+    return { file, ...judgement };
   });
   const count = (verdict: Judgement['verdict']): number =>
     checked.filter(({ judgement }) => judgement.verdict === verdict).length;
@@ -118,7 +151,6 @@ function checkFiles(parsed: Parsed): number {
     unknown: count('unknown'),
     refused: refused.length,
   };
-  const page = flagText(parsed, 'html');
   if (page !== undefined) writePage(page, checked, refused);
   if (json) printJson({ files: results, total });
   else if (files.length > 1) {
@@ -146,7 +178,7 @@ const marks = {
   unknown: ['UNKNOWN     ', 'yellow'],
 } as const;
 
-function printFile({ file, judgement }: CheckedFile, explain: boolean, style: Style): void {
+function printFile({ file, judgement }: JudgedFile, explain: boolean, style: Style): void {
   const { verdict, operations, form, checks, violations } = judgement;
   const [mark, colour] = marks[verdict];
   print(`${style(mark, colour)}  ${file}  ${style(`${plural(operations, 'operation')}, ${form}`, 'dim')}`);
@@ -169,6 +201,12 @@ function printFile({ file, judgement }: CheckedFile, explain: boolean, style: St
 interface CheckedFile {
   readonly file: string;
   readonly judgement: Judgement;
+  /** The page that shows it, beside the one with all verdicts; null if there is none. */
+  readonly timeline: string | null;
+}
+
+interface JudgedFile extends Omit<CheckedFile, 'timeline'> {
+  readonly recorded: Recorded;
 }
 
 interface RefusedFile {
@@ -178,14 +216,19 @@ interface RefusedFile {
 }
 
 /** Reads and judges one file, `-` (the standard input), or one folder of reports of etcd's robustness suite. */
-function checkFile(path: string, options: JudgeOptions): CheckedFile | RefusedFile {
+function checkFile(path: string, options: JudgeOptions): JudgedFile | RefusedFile {
   try {
-    const recorded = isFolder(path) ? readReports(path) : readFile(path);
-    return { file: path, judgement: judgeRecorded(recorded, options) };
+    const recorded = isFolder(path)
+      ? readReports(path)
+      : readOpened(path, (bytes) => parseRecorded(bytes.toString('utf8')));
+    return { file: path, recorded, judgement: judgeRecorded(recorded, options) };
   } catch (error) {
-    if (error instanceof JudgeError) return { file: path, error: `${path}: ${error.message}` };
+    if (error instanceof JudgeError || error instanceof HistoryFormatError)
+      return { file: path, error: `${path}: ${error.message}` };
     if (error instanceof UsageError) return { file: path, error: error.message };
-    throw error;
+    const said = brokenBy(error as Error);
+    if (said === null) throw error;
+    return { file: path, error: said };
   }
 }
 
@@ -194,29 +237,6 @@ function isFolder(path: string): boolean {
   try {
     return statSync(path).isDirectory();
   } catch (error) {
-    throw new UsageError(`${path}: can't read it: ${failureReason(error)}`);
-  }
-}
-
-function readFile(path: string): Recorded {
-  return named(path, () => parseRecorded(readText(path)));
-}
-
-/** The name under which a history is read from the standard input. */
-const standardInput = '-';
-
-/** Recorders often pack what they write. A pipe can be read but once. */
-function readText(path: string): string {
-  const bytes = readFileSync(path === standardInput ? 0 : path);
-  const isGzip = bytes[0] === 0x1f && bytes[1] === 0x8b;
-  return (isGzip ? gunzipSync(bytes) : bytes).toString('utf8');
-}
-
-function named<Result>(path: string, read: () => Result): Result {
-  try {
-    return read();
-  } catch (error) {
-    if (error instanceof HistoryFormatError) throw new UsageError(`${path}: ${error.message}`);
     throw new UsageError(`${path}: can't read it: ${failureReason(error)}`);
   }
 }
@@ -231,14 +251,16 @@ function readReports(path: string): Recorded {
       ? clients.map((name) => [name, join(path, name)] as const)
       : [['client', path] as const];
   const operations: EtcdOperation[][] = [];
-  const watches: WatchRecord[] = [];
+  const watches: WatchRecord[][] = [];
   for (const [name, folder] of folders) {
     const [operationsFile, watchFile] = [join(folder, 'operations.json'), join(folder, 'watch.json')];
     if (existsSync(operationsFile)) {
-      operations.push(named(operationsFile, () => parseRobustnessOperations(readText(operationsFile))));
+      operations.push(
+        readOpened(operationsFile, (bytes) => parseRobustnessOperations(bytes.toString('utf8'))),
+      );
     }
     if (existsSync(watchFile)) {
-      watches.push(...named(watchFile, () => parseRobustnessWatches(readText(watchFile), name)));
+      watches.push(readOpened(watchFile, (bytes) => parseRobustnessWatches(bytes.toString('utf8'), name)));
     }
   }
   if (operations.length === 0 && watches.length === 0) {
@@ -246,7 +268,7 @@ function readReports(path: string): Recorded {
       `${path}: expected a report of etcd's robustness suite (client-N/operations.json), found none. Other histories are named file by file.`,
     );
   }
-  const numbered = watches.map((watch, at) => ({ ...watch, id: at + 1 }));
+  const numbered = watches.flat().map((watch, at) => ({ ...watch, id: at + 1 }));
   return {
     form: "etcd's robustness report",
     history: { operations: joinClients(operations), watches: numbered },
@@ -263,6 +285,20 @@ function writePage(path: string, checked: readonly CheckedFile[], refused: reado
   }
 }
 
+/** `verdicts.html` has `verdicts.1.html` beside it, and so on. */
+function writeTimeline(
+  page: string,
+  number: number,
+  { file, recorded, judgement }: JudgedFile,
+): string | null {
+  const run = historyTimeline(basename(file), recorded, judgement);
+  const html = run === null ? null : timelinePage(gzipSync(encodeRunFile(run)));
+  if (html === null) return null;
+  const path = page.replace(/(?:\.html)?$/, `.${number}.html`);
+  writeFileSync(path, html);
+  return basename(path);
+}
+
 /** The judgements as one page that needs nothing else: a table, and under it each violation in words. */
 function checkPage(checked: readonly CheckedFile[], refused: readonly RefusedFile[]): string {
   const rows = checked.map(
@@ -273,16 +309,17 @@ function checkPage(checked: readonly CheckedFile[], refused: readonly RefusedFil
     ({ file, error }) =>
       `<tr class="unknown"><td>${escapedHtml(file)}</td><td>not judged</td><td colspan="3">${escapedHtml(error)}</td></tr>`,
   );
-  const details = checked.map(({ file, judgement }) => {
+  const details = checked.map(({ file, judgement, timeline }) => {
     const checks = judgement.checks.map(
       ({ name, guarantee, status, detail }) =>
         `<tr class="${status}"><td>${escapedHtml(name)}</td><td>${status}</td><td>${escapedHtml(guarantee)} <small>${escapedHtml(detail)}</small></td></tr>`,
     );
     const violations = judgement.violations.map(
-      ({ check: broken, sentence, lines }) =>
-        `<h3>${escapedHtml(broken)}</h3><p>${escapedHtml(inSeconds(sentence))}</p><pre>${escapedHtml(inSeconds(lines.join('\n')))}</pre>`,
+      ({ check: broken, sentence, lines, picture }) =>
+        `<h3>${escapedHtml(broken)}</h3><p>${escapedHtml(inSeconds(sentence))}</p>${picture === undefined ? '' : pictureSvg(picture)}<pre>${escapedHtml(inSeconds(lines.join('\n')))}</pre>`,
     );
-    return `<section><h2>${escapedHtml(file)}</h2><table>${checks.join('\n')}</table>${violations.join('\n')}</section>`;
+    const link = timeline === null ? '' : `<p><a href="${encodeURI(timeline)}">Timeline</a></p>`;
+    return `<section><h2>${escapedHtml(file)}</h2>${link}<table>${checks.join('\n')}</table>${violations.join('\n')}</section>`;
   });
   return `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><title>detcd check</title>

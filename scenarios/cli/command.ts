@@ -3,6 +3,7 @@
  * `detcd --help` to answer.
  */
 import { parseArgs, type ParseArgsConfig } from 'node:util';
+import { printOut } from '../../core/real/host/printing.ts';
 import { UsageError } from './mistakes.ts';
 
 /** One subcommand of `detcd`; its name is in the table of commands. */
@@ -15,7 +16,7 @@ export interface Command {
 }
 
 export function print(text: string): void {
-  process.stdout.write(`${text}\n`);
+  printOut(`${text}\n`);
 }
 
 export function printJson(value: unknown): void {

@@ -2,9 +2,10 @@
  * The table of commands, and one command line from its words to the exit code. Commands are loaded when they are named: most of them bring
  * the simulator.
  */
+import { printError } from '../../core/real/host/printing.ts';
 import { version } from '../../core/version.ts';
 import { type Command, print } from './command.ts';
-import { exitCodes, hintFor, UsageError } from './mistakes.ts';
+import { brokenBy, exitCodes, hintFor, UsageError } from './mistakes.ts';
 
 interface CommandEntry {
   readonly name: string;
@@ -57,9 +58,19 @@ export const commands: readonly CommandEntry[] = [
     load: async () => (await import('./swarm.ts')).reportSwarm,
   },
   {
+    name: 'fleet',
+    summary: 'run seeds around the clock on many machines, over Postgres',
+    load: async () => (await import('./fleet.ts')).fleet,
+  },
+  {
     name: 'bugs',
     summary: 'show, reproduce and hunt the planted bugs',
     load: async () => (await import('./bugs.ts')).bugs,
+  },
+  {
+    name: 'compare',
+    summary: 'put the same trouble to several systems, and show a table',
+    load: async () => (await import('./compare.ts')).compare,
   },
   {
     name: 'diff',
@@ -158,13 +169,15 @@ export async function runCommandLine([name, ...args]: readonly string[]): Promis
 }
 
 function tellMistake(error: unknown): number {
-  if (!(error instanceof Error) || !isMistake(error)) throw error;
-  process.stderr.write(`${error.message}\n`);
+  if (!(error instanceof Error)) throw error;
+  const said = isMistake(error) ? error.message : brokenBy(error);
+  if (said === null) throw error;
+  printError(`${said}\n`);
   return exitCodes.usage;
 }
 
 /** Of what was asked of the simulator. Known by their names: their modules would bring it. */
-const mistakes = ['InterventionError', 'StoryError'];
+const mistakes = ['InterventionError', 'StoryError', 'ProgramsError'];
 
 function isMistake(error: Error): boolean {
   return error instanceof UsageError || mistakes.includes(error.name);

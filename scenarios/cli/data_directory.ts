@@ -21,7 +21,7 @@ import {
 import { lastRow, listSegments } from '../../core/storage/wal/recover.ts';
 import { readLog, Replay } from '../../core/storage/wal/replay.ts';
 import { isTornTail, isZero } from '../../core/storage/wal/tail.ts';
-import { UsageError } from './mistakes.ts';
+import { noteOpened, UsageError } from './mistakes.ts';
 import { hexId } from './readable.ts';
 
 /** Where in what a person named the parts of a member's directory are. */
@@ -35,6 +35,7 @@ interface MemberPlace {
 /** Finds the log under a data directory, its `member` or its `member/wal`. Throws UsageError that says what was looked for. */
 export function findMember(command: string, path: string): MemberPlace {
   mustBeDirectory(command, path);
+  noteOpened(path);
   for (const [up, wal, snap] of [
     ['', 'member/wal', 'member/snap'],
     ['', 'wal', 'snap'],
@@ -141,9 +142,8 @@ class Walk {
   damage: Omit<WalDamage, 'verdict'> | null = null;
   private readonly disk: Disk;
   private readonly directory: string;
-  /** Positions in `entries` of those that are not replaced, by index. */
-  private readonly live = new Map<number, number>();
-  private highest = 0;
+  /** Positions in `entries` of those that are not replaced: their indexes ascend. */
+  private readonly live: number[] = [];
   private crc: number | null = null;
 
   constructor(disk: Disk, directory: string) {
@@ -202,13 +202,13 @@ class Walk {
   }
 
   private keep(entry: Entry): void {
-    for (let index = entry.index; index <= this.highest; index++) {
-      const position = this.live.get(index);
-      if (position !== undefined) (this.entries[position] as DumpedEntry).replaced = true;
-      this.live.delete(index);
+    for (;;) {
+      const last = this.entries[this.live.at(-1) ?? -1];
+      if (last === undefined || last.entry.index < entry.index) break;
+      last.replaced = true;
+      this.live.pop();
     }
-    this.live.set(entry.index, this.entries.length);
-    this.highest = entry.index;
+    this.live.push(this.entries.length);
     this.entries.push({ entry, replaced: false });
   }
 }

@@ -26,7 +26,7 @@ import { decodeKeyValue, decodeRevision } from '../../core/store/mvcc/revision.t
 import { type Command, flagInteger, parseFlags, print, printJson } from './command.ts';
 import { wordsOf } from './entry_text.ts';
 import { grouped, plural, type Style, styleFor } from './format.ts';
-import { exitCodes, UsageError } from './mistakes.ts';
+import { exitCodes, noteOpened, UsageError } from './mistakes.ts';
 import { base64, fieldWords, hexBytes, hexId, jsonText, type MessageWords, quoted } from './readable.ts';
 
 const commandName = 'dump-db';
@@ -84,6 +84,7 @@ const places = ['member/snap/db', 'snap/db', 'db'] as const;
 function readFile(path: string): Uint8Array {
   const found = statSync(path, { throwIfNoEntry: false });
   if (found === undefined) throw new UsageError(`detcd ${commandName}: ${path}: no such file or directory.`);
+  noteOpened(path);
   const isDirectory = found.isDirectory();
   const disk = new ReadOnlyDisk(isDirectory ? path : dirname(path));
   const inside = isDirectory ? places.find((place) => disk.sizeBytes(place) >= 0) : basename(path);

@@ -143,12 +143,15 @@ function userWords(header: ProtobufReader): string {
   return user;
 }
 
+/** Txns in txns that are told; those in them are too deep to be read, and there may be any number of levels. */
+const levelsShown = 8;
+
 /** A put, range, delete or txn in words. */
-function kvWords(request: RequestOp): string {
+function kvWords(request: RequestOp, levels = levelsShown): string {
   if (request.kind === 'put') return putWords(request.put);
   if (request.kind === 'range') return rangeWords(request.range);
   if (request.kind === 'delete_range') return deleteWords(request.delete_range);
-  return txnWords(request.txn);
+  return levels === 0 ? 'txn ...' : txnWords(request.txn, levels - 1);
 }
 
 function show(text: ByteString): string {
@@ -197,14 +200,14 @@ function deleteWords(request: DeleteRangeRequest): string {
   return `delete ${keysWords(request.key, request.range_end)}${flags(request, ['prev_kv'])}`;
 }
 
-function txnWords({ compare, success, failure }: TxnRequest): string {
+function txnWords({ compare, success, failure }: TxnRequest, levels: number): string {
   const condition = compare.length === 0 ? '' : ` if ${compare.map(compareWords).join(' and ')}`;
-  const otherwise = failure.length === 0 ? '' : ` else ${operations(failure)}`;
-  return `txn${condition} then ${operations(success)}${otherwise}`;
+  const otherwise = failure.length === 0 ? '' : ` else ${operations(failure, levels)}`;
+  return `txn${condition} then ${operations(success, levels)}${otherwise}`;
 }
 
-function operations(list: readonly RequestOp[]): string {
-  return `{${list.map(kvWords).join('; ')}}`;
+function operations(list: readonly RequestOp[], levels: number): string {
+  return `{${list.map((op) => kvWords(op, levels)).join('; ')}}`;
 }
 
 const signs: Readonly<Record<CompareResult, string>> = {

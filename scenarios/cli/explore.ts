@@ -5,12 +5,12 @@
 import { join } from 'node:path';
 import type { BugId } from '../../core/bugs.ts';
 import { explore, type ExploreBounds, type Explored } from '../../sim/etcd/raft_search.ts';
-import { etcd } from '../../sim/etcd/run.ts';
 import type { Covered } from '../../sim/search/guided.ts';
 import { exploreGuided } from '../../sim/search/guided.ts';
 import { signatureOf } from '../../sim/search/swarm.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { inSeconds } from '../../sim/trace/moment_text.ts';
+import { anySystem } from '../any_run.ts';
 import { type Command, flagInteger, flagText, type Parsed, parseFlags, print, printJson } from './command.ts';
 import { Budget, grouped, plural, styleFor, wrapped } from './format.ts';
 import { exitCodes, UsageError } from './mistakes.ts';
@@ -20,7 +20,8 @@ import { bugsNamed, flagDurationMs, runChoice, scenarioChosen } from './which_ru
 
 const defaultBudgetMs = 60_000;
 const exploredMembersMax = 4;
-const defaultStates = 200_000;
+const defaultDepth = 14;
+const defaultStates = 2_000_000;
 
 export const exploreCommand: Command = {
   help: `usage: detcd explore [--members 3] [--depth N] [options]
@@ -31,7 +32,7 @@ was not synced): messages in any order, or never; elections, writes, power losse
 as one. Every state is judged by the safety properties of the Raft paper; the first violation is told with the shortest way to it.
 
   --members N       1 to ${exploredMembersMax} (default 3)
-  --depth N         actions on a path (default 10)
+  --depth N         actions on a path (default ${defaultDepth})
   --timeouts N      elections that begin by themselves, at most (default 2)
   --proposals N     writes, at most (default 1)
   --crashes N       power losses, at most (default 1)
@@ -110,7 +111,7 @@ function exhaustive(parsed: Parsed): number {
     duplicates: count('duplicates', 0),
   };
   const members = flagInteger(parsed, 'members', 1, exploredMembersMax) ?? 3;
-  const depth = count('depth', 10, 1);
+  const depth = count('depth', defaultDepth, 1);
   const statesMax = flagInteger(parsed, 'states', 1, 10_000_000) ?? defaultStates;
   // Frozen: all states share it.
   const bugs = Object.freeze(new BugsMet(bugsNamed(flagText(parsed, 'bug'))));
@@ -198,7 +199,7 @@ function guidedBy(parsed: Parsed, name: string): number {
       guided ? 'guided' : 'new seeds',
       !json,
     );
-    const covered = exploreGuided(etcd, request, {
+    const covered = exploreGuided(anySystem, request, {
       seed,
       guided,
       goOn: (done) => (runs === undefined ? budget.goesOn : done < runs),

@@ -3,6 +3,7 @@
  */
 import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { printError } from '../../core/real/host/printing.ts';
 import { version } from '../../core/version.ts';
 import { type OpenRun, openRun } from '../../sim/etcd/run.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
@@ -126,7 +127,7 @@ function repeats({ cluster }: OpenRun, recorded: RunFile, path: string): boolean
     recorded.info.build === version
       ? ''
       : ` It was recorded by build ${recorded.info.build}; this is ${version}.`;
-  process.stderr.write(
+  printError(
     `detcd ${name}: ${path}: running it again gives another run from event ${same} on; nothing was written.${builds}\n`,
   );
   return false;
@@ -134,7 +135,7 @@ function repeats({ cluster }: OpenRun, recorded: RunFile, path: string): boolean
 
 function endsCleanly(run: OpenRun, member: number): boolean {
   if (run.terminate(member)) return true;
-  process.stderr.write(
+  printError(
     `detcd ${name}: n${member} can't end cleanly, its disk fails or completes nothing; nothing was written. --crash MODE works.\n`,
   );
   return false;

@@ -1,7 +1,8 @@
 /** `detcd fork`: a run that is as it was until a virtual time, and goes on otherwise from there. */
 import { join } from 'node:path';
 import { failpointSites } from '../../core/server/config.ts';
-import { etcd, type RunRequest, runScenario } from '../../sim/etcd/run.ts';
+import { type RunRequest } from '../../sim/etcd/run.ts';
+import { anySystem, runScenario, sizesOf } from '../any_run.ts';
 import { InterventionError, interventionsFrom } from '../../sim/faults/check.ts';
 import type { Intervention } from '../../sim/faults/intervention.ts';
 import { type Fork, ForkError, forkRun, type Rest } from '../../sim/search/timeline.ts';
@@ -94,9 +95,8 @@ function interventionsOf(
       throw new UsageError(`detcd fork: --intervene: expected atMs to be virtual milliseconds in ${json}.`);
     return { ...given, atNs: Math.round(atMs * 1_000_000) };
   });
-  const machines = (members ?? scenario.members) + (scenario.spares ?? 0);
   try {
-    const interventions = interventionsFrom(list, { machines, clients: clients ?? scenario.clients });
+    const interventions = interventionsFrom(list, sizesOf({ scenario, members, clients }));
     checkSites(interventions);
     return interventions;
   } catch (error) {
@@ -143,7 +143,7 @@ function forked(request: RunRequest, original: RunInfo, fork: Fork): RunFile {
   // What the scenario's script did is recorded now; a run from a list has its list.
   const recorded = original.interventions;
   try {
-    return forkRun(etcd, request, recorded, fork);
+    return forkRun(anySystem, request, recorded, fork);
   } catch (error) {
     if (error instanceof ForkError) throw new UsageError(`detcd fork: ${error.message}.`);
     throw error;

@@ -2,6 +2,8 @@
  * How numbers, times and colours are written in a terminal, and text in HTML; and the one line on stderr that is rewritten while something
  * goes on.
  */
+import { printable } from '../../core/base/bytes.ts';
+import { colourCode, rewriteLine } from '../../core/real/host/printing.ts';
 import { inSeconds } from '../../sim/trace/moment_text.ts';
 
 /** With a comma before every three digits: `12,345`. */
@@ -24,14 +26,17 @@ export type Style = (text: string, style: keyof typeof codes) => string;
 /** Colours only on a terminal, and only where the person has not asked for none (https://no-color.org). */
 export function styleFor(stream: { readonly isTTY?: boolean }): Style {
   const on = stream.isTTY === true && process.env['NO_COLOR'] === undefined;
-  return (text, style) => (on ? `\u001b[${codes[style]}m${text}\u001b[0m` : text);
+  return (text, style) => (on ? colourCode(codes[style]) + text + colourCode('0') : text);
 }
 
-/** Breaks text at spaces so that no line is longer than `width`; further lines are indented. Moments are told in seconds. */
+/**
+ * Breaks text at spaces so that no line is longer than `width`; further lines are indented. Moments are told in seconds. A line's end in a key
+ * or a value is shown: what stands behind it shall not look like a line of ours.
+ */
 export function wrapped(text: string, indent: string, width = 100): string {
   const lines: string[] = [];
   let line = '';
-  for (const word of inSeconds(text).split(' ')) {
+  for (const word of printable(inSeconds(text)).split(' ')) {
     if (line.length > 0 && indent.length + line.length + 1 + word.length > width) {
       lines.push(line);
       line = word;
@@ -77,11 +82,11 @@ export class Progress {
     const width = 24;
     const filled = Math.min(width, Math.round((nowNs / endNs) * width));
     const bar = '█'.repeat(filled) + '░'.repeat(width - filled);
-    process.stderr.write(`\r${this.label}  ${bar}  ${seconds(nowNs)} of ${seconds(endNs)} virtual `);
+    rewriteLine(`${this.label}  ${bar}  ${seconds(nowNs)} of ${seconds(endNs)} virtual `);
   }
 
   clear(): void {
-    if (this.on) process.stderr.write('\r\u001b[2K');
+    if (this.on) rewriteLine('');
   }
 }
 
@@ -114,10 +119,10 @@ export class Budget {
     this.drawnAtMs = nowMs;
     const leftMs = Math.max(0, this.limitMs - this.elapsedMs);
     const left = leftMs === Infinity ? '' : `, ${Math.ceil(leftMs / 1000)} s left`;
-    process.stderr.write(`\r\u001b[2K${this.label}  ${text}${left}`);
+    rewriteLine(`${this.label}  ${text}${left}`);
   }
 
   clear(): void {
-    if (this.on) process.stderr.write('\r\u001b[2K');
+    if (this.on) rewriteLine('');
   }
 }

@@ -2,13 +2,14 @@
  * `detcd import`: runs a scenario on members' directories, after a look whether each can be opened.
  */
 import { fromText } from '../../core/base/bytes.ts';
+import { printError } from '../../core/real/host/printing.ts';
 import type { Member } from '../../core/server/member.ts';
 import { keyRange } from '../../core/store/mvcc/revision.ts';
 import { openRun, type RunRequest } from '../../sim/etcd/run.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 import { type Command, flagText, parseFlags, print, printJson } from './command.ts';
 import { grouped, plural, styleFor } from './format.ts';
-import { type ImportedMember, readImports } from './import_directory.ts';
+import { firstDifference, type ImportedMember, readImports } from './import_directory.ts';
 import { exitCodes, UsageError } from './mistakes.ts';
 import { hexId } from './readable.ts';
 import { finishRun, outputFlags, outputHelp } from './run.ts';
@@ -25,7 +26,7 @@ directory goes on alone, as with etcd's --force-new-cluster; several must be tho
 they are. Nothing in them is changed: the members work on copies.
 
   --scenario NAME   what happens to the members (default ${usualScenario})
-  --check           only say what the directories hold, and whether a member can start on them
+  --check           only say what the directories hold, whether a member can start on them, and whether they agree
   --seed N          which run: the same directories and seed give the same run, byte for byte (default 1)
   --clients N       clients, 1 to 200 (default: the scenario's); they use keys of their own
   --duration T      virtual time under load, such as 30s or 10m (default: the scenario's)
@@ -33,7 +34,7 @@ they are. Nothing in them is changed: the members work on copies.
   --out DIR         folder for trace.detcd and timeline.html (default runs/import-SCENARIO-SEED)
 ${outputHelp}
 
-exit codes: 0 every guarantee held (--check: members can start), 1 a violation was found, or a member can't start, 2 a mistake on
+exit codes: 0 every guarantee held (--check: members can start and agree), 1 a violation was found, or a member can't start, 2 a mistake on
 the command line`,
   run(args) {
     const checkFlag = { check: { type: 'boolean' }, scenario: { type: 'string' } } as const;
@@ -49,13 +50,15 @@ the command line`,
     if (parsed.values['check'] === true || !fit) {
       if (json) printJson(imports.length === 1 ? asJson(imports[0] as ImportedMember) : imports.map(asJson));
       else imports.forEach(printFindings);
-      return fit ? exitCodes.passed : exitCodes.violation;
+      const difference = fit ? firstDifference(imports) : null;
+      if (difference !== null) printError(`detcd ${commandName}: the members do not agree: ${difference}.\n`);
+      return fit && difference === null ? exitCodes.passed : exitCodes.violation;
     }
     const imported = imports.map(({ directory }) => directory);
     const request = { ...chosen, ...choice, members: imports.length, imported };
     const opening = openDirectories(request, imports);
     if (opening.kind === 'refused') {
-      process.stderr.write(`detcd ${commandName}: a member can not start: ${opening.sentence}\n`);
+      printError(`detcd ${commandName}: a member can not start: ${opening.sentence}\n`);
       return exitCodes.violation;
     }
     if (!json) printOpened(opening.members);

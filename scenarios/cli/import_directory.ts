@@ -2,7 +2,7 @@
  * Directories of real members as the start of a run. One directory goes on alone, whatever cluster it is of. Of several each must be of
  * another member of one cluster, and none may be missing.
  */
-import { fromText } from '../../core/base/bytes.ts';
+import { type ByteString, equalBytes, fromText, toText } from '../../core/base/bytes.ts';
 import { type NodeId, NodeIdTable } from '../../core/base/ids.ts';
 import { type Disk, DiskError } from '../../core/ports.ts';
 import { EntryType } from '../../core/raft/entry.ts';
@@ -19,6 +19,8 @@ import {
 } from '../../core/storage/snap/snapshotter.ts';
 import { WalError } from '../../core/storage/wal/record.ts';
 import { noSnapshot, verifyWal } from '../../core/storage/wal/recover.ts';
+import { scheduledCompactKey } from '../../core/store/mvcc/compaction.ts';
+import { decodeRecord, decodeRevision, parseRevisionKey } from '../../core/store/mvcc/revision.ts';
 import { type ImportedDirectory, recordOf } from '../../sim/etcd/imported.ts';
 import type { ImportedRecord, RunOptions } from '../../sim/trace/run_info.ts';
 import { flagTexts, type Parsed } from './command.ts';
@@ -98,6 +100,57 @@ function checkTogether(command: string, found: readonly ImportedMember[]): void 
     const expected = `expected the directories of all ${members.length} members, or of one that goes on alone`;
     fail(`${expected}; missing: ${missing.join(', ')}.`);
   }
+}
+
+// --- whether they agree
+
+interface StoredRevisions {
+  /** By the database's own keys, in their order. */
+  readonly values: ReadonlyMap<ByteString, Uint8Array>;
+  /** Up to there some revisions may be gone. */
+  readonly compacted: number;
+  readonly last: number;
+}
+
+/**
+ * The first revision that two members of one cluster hold differently, in a sentence: they may hold more or fewer of them, never others. Null if
+ * there is none.
+ */
+export function firstDifference(found: readonly ImportedMember[]): string | null {
+  const [first, ...others] = found.flatMap(({ path, directory }) => {
+    const file = directory.files.find((each) => each.path === dbPath);
+    return file === undefined ? [] : [{ path, held: storedRevisions(file.bytes) }];
+  });
+  if (first === undefined) return null;
+  for (const other of others) {
+    const from = Math.max(first.held.compacted, other.held.compacted);
+    const to = Math.min(first.held.last, other.held.last);
+    const [one, two] = [first.held.values, other.held.values];
+    for (const key of [...one.keys(), ...two.keys()]) {
+      const { main } = parseRevisionKey(key).revision;
+      if (main <= from || main > to) continue;
+      const [mine, theirs] = [one.get(key), two.get(key)];
+      if (mine !== undefined && theirs !== undefined && equalBytes(mine, theirs)) continue;
+      const name = JSON.stringify(toText(decodeRecord(key, (mine ?? theirs) as Uint8Array).kv.key));
+      return `${first.path} and ${other.path} differ in the key ${name}, at revision ${main}`;
+    }
+  }
+  return null;
+}
+
+function storedRevisions(file: Uint8Array): StoredRevisions {
+  const { root } = readDatabase(file);
+  const values = new Map<ByteString, Uint8Array>();
+  const cursor = root.bucket(Buckets.key)?.cursor();
+  for (let more = cursor?.first() ?? false; more; more = cursor?.next() ?? false)
+    if (cursor !== undefined) values.set(cursor.key, cursor.value);
+  const newest = [...values.keys()].at(-1);
+  const compacted = root.bucket(Buckets.meta)?.get(scheduledCompactKey);
+  return {
+    values,
+    compacted: compacted === undefined ? 0 : decodeRevision(compacted).revision.main,
+    last: newest === undefined ? 0 : parseRevisionKey(newest).revision.main,
+  };
 }
 
 // --- a recorded run on imported directories

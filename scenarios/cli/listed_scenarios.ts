@@ -1,4 +1,5 @@
 import { catalogue } from '../stories/index.ts';
+import { systemStories } from '../systems/index.ts';
 
 interface ListedScenario {
   readonly name: string;
@@ -13,7 +14,7 @@ interface ListedScenario {
  * The catalogue as `detcd list` shows it. The bundled command line has only the data: `tools/program.vite.config.mjs` works this module out
  * when it builds, because stories bring the simulator.
  */
-export const listedScenarios: readonly ListedScenario[] = catalogue.map(
+export const listedScenarios: readonly ListedScenario[] = [...catalogue, ...systemStories].map(
   ({ name, sentence, members, clients, durationMs, sometimes }) => {
     return { name, sentence, members, clients, durationMs, sometimes: sometimes.map(({ goal }) => goal) };
   },

@@ -59,3 +59,19 @@ function changesBetween(a: string, b: string): number {
   }
   return last[b.length] as number;
 }
+
+// --- whose file it was
+
+const opened: string[] = [];
+
+/** Call for what is not read by `readOpened`, such as a member's directory. */
+export function noteOpened(path: string): void {
+  opened.push(path);
+}
+
+/** What to say of an error that nobody foresaw, if files of others were opened before; null if none was, or the stack is asked for. */
+export function brokenBy(error: Error): string | null {
+  if (opened.length === 0 || process.env['DETCD_STACK'] !== undefined) return null;
+  const files = [...new Set(opened)].join(', ');
+  return `${files}: can't go on with this: ${error.message} (if detcd wrote it, that is a fault of detcd; DETCD_STACK=1 shows where)`;
+}

@@ -2,6 +2,8 @@
  * What one run came to, as a person reads it: verdict, numbers, checks, goals; and the command that does it again. (`detcd report` is about
  * swarms: swarm_report.ts.)
  */
+import { shellWord } from '../../core/real/host/printing.ts';
+import { knobText } from '../../sim/trace/moment_text.ts';
 import type { RunInfo, Violation } from '../../sim/trace/run_info.ts';
 import { grouped, plural, seconds, type Style, wrapped } from './format.ts';
 
@@ -19,12 +21,14 @@ export function reproducingLine(
   named: Named = {},
 ): string {
   const { seed, options } = info;
-  const scenario = asArgument(named.scenario ?? info.scenario);
+  const scenario = shellWord(named.scenario ?? info.scenario);
+  if (options.programs === true || options.members === 0)
+    return `npx detcd run ${scenario} --seed ${seed} --duration ${durationText(options.durationMs)}`;
   const bug = options.bugs.length > 0 ? ` --bug ${options.bugs.join(',')}` : '';
   const sizes = `--clients ${options.clients} --duration ${durationText(options.durationMs)}${bug}`;
   if (options.imported === undefined)
     return `npx detcd run ${scenario} --seed ${seed} --members ${options.members} ${sizes}`;
-  return `npx detcd import ${(named.imported ?? []).map(asArgument).join(' ')} --scenario ${scenario} --seed ${seed} ${sizes}`;
+  return `npx detcd import ${(named.imported ?? []).map(shellWord).join(' ')} --scenario ${scenario} --seed ${seed} ${sizes}`;
 }
 
 /** The command that does a trace's run again, also one that was shrunk, forked or guided: a scenario and a seed do not name its faults. */
@@ -33,18 +37,13 @@ export function replayingLine(
   { options }: Pick<RunInfo, 'options'>,
   named: Named = {},
 ): string {
-  const line = `npx detcd replay ${asArgument(trace)}`;
+  const line = `npx detcd replay ${shellWord(trace)}`;
   // A trace says the name of a scenario's file, not where it is.
   const scenario =
-    options.source === undefined ? '' : ` --scenario ${asArgument(named.scenario ?? options.source.file)}`;
+    options.source === undefined ? '' : ` --scenario ${shellWord(named.scenario ?? options.source.file)}`;
   if (options.imported === undefined) return line + scenario;
-  const directories = named.imported?.map(asArgument) ?? ['DIR...'];
+  const directories = named.imported?.map(shellWord) ?? ['DIR...'];
   return `${line}${scenario} --import ${directories.join(' ')}`;
-}
-
-/** As a shell takes it. */
-function asArgument(path: string): string {
-  return /^[\w@%+=:,./][\w@%+=:,./-]*$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;
 }
 
 export function durationText(ms: number): string {
@@ -55,17 +54,20 @@ export function durationText(ms: number): string {
 export function report(info: RunInfo, style: Style): string {
   const { summary, verdict, options } = info;
   const out: string[] = [];
-  const title = `${info.scenario}  seed ${info.seed}  ${plural(options.members, 'member')}  ${plural(options.clients, 'client')}`;
+  const title = `${info.scenario}  seed ${info.seed}  ${plural(options.members, 'member')}  ${plural(options.clients, options.programs === true ? 'program' : 'client')}`;
   out.push(style(title, 'bold'), style(wrapped(info.sentence, ''), 'dim'), '');
   const lost = verdict.checks.filter(({ status }) => status === 'not promised').length;
   const time = `${seconds(summary.virtualNs)} of virtual time`;
   out.push(
     !verdict.passed
-      ? style(`VIOLATED  ${verdict.violations[0]?.check ?? 'a guarantee'}`, 'red')
+      ? style(
+          verdict.violations[0] === undefined ? undecided : `VIOLATED  ${verdict.violations[0].check}`,
+          'red',
+        )
       : lost === 0
         ? style(`PASSED  every guarantee held for ${time}`, 'green')
         : style(
-            `PASSED  what is promised on such disks held for ${time}; lost: ${plural(lost, 'guarantee')}`,
+            `PASSED  what is promised${verdict.damage === undefined ? '' : ' on such disks'} held for ${time}; lost: ${plural(lost, 'guarantee')}`,
             'yellow',
           ),
   );
@@ -73,10 +75,20 @@ export function report(info: RunInfo, style: Style): string {
     out.push('', ...violationLines(violation, style));
   const more = verdict.violations.length - violationsShown;
   if (more > 0) out.push('', `  and ${plural(more, 'more violation')}; the timeline has all of them`);
-  out.push('', ...numbers(info), ...disks(info), '', ...checks(info, style), ...goals(info, style));
+  out.push(
+    '',
+    ...numbers(info),
+    ...bounds(info),
+    ...disks(info),
+    '',
+    ...checks(info, style),
+    ...goals(info, style),
+  );
   return out.join('\n');
 }
 
+const undecided =
+  'UNDECIDED  too many orders to try, which is no pass: take fewer --clients or a shorter --duration';
 const violationsShown = 3;
 
 function violationLines(violation: Violation, style: Style): string[] {
@@ -85,6 +97,12 @@ function violationLines(violation: Violation, style: Style): string[] {
   return [style(head, 'bold'), ...violation.lines.map((line) => wrapped(line, '    ')), where].filter(
     (line) => line !== '',
   );
+}
+
+/** Bounds that are not the standard ones, on lines of their own. */
+function bounds({ options }: RunInfo): string[] {
+  const turned = knobText(options.knobs);
+  return turned === '' ? [] : [`  bounds      ${wrapped(turned, '              ').trimStart()}`];
 }
 
 function numbers(info: RunInfo): string[] {

@@ -6,8 +6,9 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { writeJsonLines } from '../../sim/checkers/history/json_lines.ts';
 import { etcdHistoryOf } from '../../sim/etcd/call_history.ts';
-import { openRun, type RunRequest, runScenario } from '../../sim/etcd/run.ts';
+import { openRun, type RunRequest } from '../../sim/etcd/run.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
+import { isOwnSystem, runScenario } from '../any_run.ts';
 import {
   type Command,
   flagText,
@@ -121,6 +122,8 @@ export function execute(request: RunRequest, showProgress: boolean): Executed {
 
 /** Writes what the clients of a run saw as JSON lines. Runs it again: the same request has the same history. */
 export function writeHistory(path: string, request: RunRequest): void {
+  if (isOwnSystem(request.scenario))
+    throw new UsageError('--history: is for runs of etcd; a system of your own is judged by its own model.');
   const again = openRun(request);
   again.finish();
   const { fastestPpm: fastPpm, slowestPpm: slowPpm } = again.cluster.interventions.clocks;

@@ -5,24 +5,18 @@
 import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { gunzipSync, gzipSync } from 'node:zlib';
+import { gzipSync } from 'node:zlib';
 import { packageRoot } from '../../core/real/config/package_root.ts';
-import {
-  type Intervention,
-  type InterventionAction,
-  interventionLine,
-} from '../../sim/faults/intervention.ts';
-import {
-  decodeRunFile,
-  encodeRunFile,
-  looksLikeLines,
-  type RunFile,
-  TraceFormatError,
-} from '../../sim/trace/codec.ts';
+import { actionIn, checkRecorded } from '../../sim/faults/check.ts';
+import { type Intervention, interventionLine } from '../../sim/faults/intervention.ts';
+import { decodeRunFile, encodeRunFile, looksLikeLines, type RunFile } from '../../sim/trace/codec.ts';
+import { leakWords } from '../../sim/programs/scenario.ts';
+import { firstDifference } from '../../sim/trace/trace.ts';
 import { describeEvent, JsonLinesReader } from '../../sim/trace/json_lines.ts';
-import { argument, Kind } from '../../sim/trace/kinds.ts';
+import { argument, Kind, ownMessageTypes } from '../../sim/trace/kinds.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { failureReason, UsageError } from './mistakes.ts';
+import { readOpened } from './opened_file.ts';
 
 const traceFileName = 'trace.detcd';
 const timelineFileName = 'timeline.html';
@@ -64,35 +58,19 @@ export function timelinePage(trace: Uint8Array): string | null {
 
 /** Reads a trace file or one of JSON lines, gzipped or not, or the trace in a run's folder. Every failure is a UsageError that names the file. */
 export function readRunFile(path: string): RunFile {
-  const raw = readBytes(path);
-  try {
-    const gzipped = raw[0] === 0x1f && raw[1] === 0x8b;
-    const bytes = gzipped ? gunzip(raw) : raw;
-    return looksLikeLines(bytes) ? readLines(bytes) : decodeRunFile(bytes);
-  } catch (error) {
-    if (error instanceof TraceFormatError) throw new UsageError(`${path}: ${error.message}`);
-    throw error;
-  }
+  return readOpened(traceAt(path), (bytes) => {
+    const file = looksLikeLines(bytes) ? readLines(bytes) : decodeRunFile(bytes);
+    checkRecorded(file.info);
+    return file;
+  });
 }
 
 /** Of a folder that a run was written to: its trace. */
-function readBytes(path: string): Buffer {
-  try {
-    if (!statSync(path).isDirectory()) return readFileSync(path);
-    const inside = join(path, traceFileName);
-    if (existsSync(inside)) return readFileSync(inside);
-  } catch (error) {
-    throw new UsageError(`${path}: can't read it: ${failureReason(error)}`);
-  }
+function traceAt(path: string): string {
+  if (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return path;
+  const inside = join(path, traceFileName);
+  if (existsSync(inside)) return inside;
   throw new UsageError(`${path}: expected a trace file, found a directory without ${traceFileName}.`);
-}
-
-function gunzip(bytes: Uint8Array): Buffer {
-  try {
-    return gunzipSync(bytes);
-  } catch (error) {
-    throw new TraceFormatError(`damaged: expected a whole gzip stream, found: ${failureReason(error)}`);
-  }
 }
 
 /** Text of this many bytes at a time: Node's strings end at half a gigabyte. */
@@ -112,12 +90,36 @@ function readLines(bytes: Buffer): RunFile {
   return reader.finish();
 }
 
+/** Where two runs that should be the same part, and which calls of a Node program may have made them. */
+export function differenceLines(recorded: RunFile, again: RunFile): string[] {
+  const told = (file: RunFile, row: number): string =>
+    row < file.trace.length ? describeEvent(file, row) : 'ends here';
+  // Rows have texts by their numbers, so the words may part sooner.
+  const parting = firstDifference(recorded.trace, again.trace);
+  let at = 0;
+  while (at < parting && told(recorded, at) === told(again, at)) at++;
+  return [
+    `first difference at event ${at}:`,
+    `  recorded  ${told(recorded, at)}`,
+    `  replayed  ${told(again, at)}`,
+    ...again.trace.strings.filter((text) => text.endsWith(leakWords)),
+  ];
+}
+
 /** One event as a person reads it: interventions, which a trace has as data, in words. */
 export function eventWords(file: RunFile, index: number): string {
   const { trace, info } = file;
-  const told = describeEvent(file, index);
+  // Another system's messages have names of their own, and none of raft's fields.
+  const told = describeEvent(file, index).replace(
+    / type=(\d+)(?: term=.*(?= bytes=))?/,
+    (whole, number: string) => {
+      const name = info.messageTypes?.[Number(number) - ownMessageTypes.first];
+      return name === undefined ? whole : ` type=${name}`;
+    },
+  );
   if (trace.kinds[index] !== Kind.intervene) return told;
-  const action = JSON.parse(trace.text(index, argument('intervene', 'text'))) as InterventionAction;
+  const action = actionIn(trace.text(index, argument('intervene', 'text')));
+  if (action === null) return told;
   const place = told.slice(0, told.indexOf(' intervene'));
   return `${place}: ${interventionWords({ atNs: 0, ...action }, info).replace(/^at \S+ s +/, '')}`;
 }

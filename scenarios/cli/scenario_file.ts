@@ -4,15 +4,23 @@
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { url as inspectorUrl } from 'node:inspector';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { basename, dirname, extname, join, resolve } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { isMainThread } from 'node:worker_threads';
 import { crc32c } from '../../core/base/bytes.ts';
+import { startThread } from '../../core/real/config/package_root.ts';
 import type { Scenario } from '../../sim/etcd/scenario.ts';
+import { rolldownFor } from '../../sim/programs/bundler.ts';
+import { hosted } from '../../sim/programs/host.ts';
+import { isPrograms } from '../../sim/programs/scenario.ts';
 import { checkScenario } from '../../sim/run/scenario.ts';
+import { inputs } from '../../sim/system/machine.ts';
+import { ownFrames, placeIn } from '../../sim/system/world.ts';
 import type { ScenarioSource } from '../../sim/trace/run_info.ts';
-import type { Script } from '../../sim/world/script.ts';
+import { type Script, strictly } from '../../sim/world/script.ts';
+import { isOwnSystem } from '../any_run.ts';
 import { catalogue } from '../catalogue.ts';
 import { failureReason, UsageError } from './mistakes.ts';
 
@@ -61,6 +69,7 @@ function sourceOf(path: string, absolute: string): ScenarioSource {
 /** The Scenario that a module exports, which was a file that a person named `path`. */
 export function scenarioIn(path: string, module: string): Scenario {
   const exported = defaultExport(path, module);
+  if (isPrograms(exported)) return hosted(exported, path);
   const fault = checkScenario(exported);
   if (fault !== null) throw new UsageError(`${path}: expected its default export to be a Scenario: ${fault}`);
   const scenario = exported as Scenario;
@@ -69,7 +78,27 @@ export function scenarioIn(path: string, module: string): Scenario {
       `${path}: the catalogue has a scenario "${scenario.name}": give yours another name.`,
     );
   }
+  if (isOwnSystem(scenario)) watchForLoops(path);
   return withLines(path, scenario);
+}
+
+/** The watchdog looks once a second. */
+const loopSeconds = 5;
+
+/** Lets the watchdog's thread ask this one whether it is stuck in a callback. Not under a debugger, whose breakpoints look the same. */
+function watchForLoops(path: string): void {
+  const name = Symbol.for('detcd: look for a loop');
+  if (name in globalThis || inspectorUrl() !== undefined) return;
+  let [last, looks] = [0, 0];
+  const lookForLoop = (): string | null => {
+    looks = inputs.begun === last && inputs.begun > inputs.ended ? looks + 1 : 0;
+    last = inputs.begun;
+    if (looks < loopSeconds) return null;
+    const place = placeIn(ownFrames(new Error().stack ?? '')) || path;
+    return `${place}: a callback has not returned for ${loopSeconds} s. No time passes within one: to wait, use machine.after or client.sleep.`;
+  };
+  Object.assign(globalThis, { [name]: lookForLoop });
+  if (isMainThread) startThread('watchdog').unref();
 }
 
 function defaultExport(path: string, module: string): unknown {
@@ -83,7 +112,7 @@ function defaultExport(path: string, module: string): unknown {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ERR_REQUIRE_ASYNC_MODULE')
       throw new UsageError(`${path}: awaits at its top level; a scenario has nothing to wait for there.`);
-    const help = /'detcd'/.test(String(error)) ? ' Install detcd beside it: npm install detcd.' : '';
+    const help = /'detcd'/.test(String(error)) ? ' Install detcd beside it (README.md says how).' : '';
     throw new UsageError(`${path}: can't load it: ${failureReason(error)}.${help}`);
   }
 }
@@ -113,7 +142,17 @@ function bundled(path: string, absolute: string): string {
   const folder = mkdtempSync(join(tmpdir(), 'detcd-scenario-'));
   process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
   const out = join(folder, 'scenario.mjs');
-  const args = [bundler, absolute, '--format', 'esm', '--platform', 'node', '--file', out, '--sourcemap'];
+  const args = [
+    join(dirname(bundler), '..', 'bin', 'cli.mjs'),
+    absolute,
+    '--format',
+    'esm',
+    '--platform',
+    'node',
+    '--file',
+    out,
+    '--sourcemap',
+  ];
   const child = spawnSync(process.execPath, [...args, '--logLevel', 'warn'], {
     cwd: dirname(absolute),
     encoding: 'utf8',
@@ -130,25 +169,8 @@ function complaint(said: string): string {
   return (stack < 0 ? lines : lines.slice(0, stack)).slice(0, 12).join('\n').trimEnd();
 }
 
-/** rolldown's command, as installed for the file or for detcd, by itself or with vite. */
-function rolldownFor(absolute: string): string | null {
-  const here = fileURLToPath(import.meta.url);
-  for (const from of [absolute, here]) {
-    for (const through of ['rolldown', 'vite']) {
-      try {
-        const entry = createRequire(from).resolve(through);
-        const own = through === 'rolldown' ? entry : createRequire(entry).resolve('rolldown');
-        return join(dirname(own), '..', 'bin', 'cli.mjs');
-      } catch {
-        // Not installed there: the next place.
-      }
-    }
-  }
-  return null;
-}
-
 /** Thrown by detcd at whoever asks for what can't be, or must not be. */
-const mistakes = new Set(['StoryError', 'ScriptError', 'DeterminismError']);
+const mistakes = new Set(['StoryError', 'ScriptError', 'DeterminismError', 'ModelError']);
 
 /**
  * The same scenario; what its code throws is told with its place in the file, not as if detcd had broken. `path`: as the person named it.
@@ -168,12 +190,26 @@ function withLines(path: string, scenario: Scenario): Scenario {
       throw errorWithLine(path, error);
     }
   }
-  const { judge } = scenario;
+  /** Those of these that are functions. */
+  const told = (holder: object, names: readonly string[]): object =>
+    Object.fromEntries(
+      names.flatMap((name) => {
+        const own: unknown = Reflect.get(holder, name);
+        return typeof own === 'function'
+          ? [[name, (...args: unknown[]): unknown => called(() => own.apply(holder, args))]]
+          : [];
+      }),
+    );
+  const { model } = scenario as { readonly model?: object };
   return {
     ...scenario,
-    workload: (client) => script(() => scenario.workload(client)),
-    nemesis: (story) => script(() => scenario.nemesis(story)),
-    ...(judge === undefined ? {} : { judge: (observed) => called(() => judge.call(scenario, observed)) }),
+    workload: (client) =>
+      script(() =>
+        isOwnSystem(scenario) ? scenario.workload(client) : strictly(client, (own) => scenario.workload(own)),
+      ),
+    nemesis: (story) => script(() => strictly(story, (own) => scenario.nemesis(own))),
+    ...told(scenario, ['judge', 'invariant', 'atEnd']),
+    ...(model === undefined ? {} : { model: { ...model, ...told(model, ['step', ...Object.keys(model)]) } }),
     sometimes: scenario.sometimes.map((each) => {
       const { when } = each;
       return when === undefined ? each : { ...each, when: (...seen) => called(() => when.apply(each, seen)) };

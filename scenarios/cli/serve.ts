@@ -2,6 +2,7 @@
 import { ConfigError } from '../../core/real/config/errors.ts';
 import { flagGroups, type FlagSpec, readFlags } from '../../core/real/config/flags.ts';
 import { serveConfigOf } from '../../core/real/config/serve_config.ts';
+import { printError } from '../../core/real/host/printing.ts';
 import type { Command } from './command.ts';
 import { exitCodes, UsageError } from './mistakes.ts';
 
@@ -39,12 +40,17 @@ exit codes: 0 a clean stop, 1 the member could not go on, 2 a mistake in the fla
 async function serveUntilStopped(args: readonly string[]): Promise<number> {
   const { values, warnings } = readFlags(args, process.env);
   const config = serveConfigOf(values);
-  const writeLog = (line: string): void => void process.stderr.write(line);
+  const writeLog = printError;
   for (const warning of warnings) writeLog(`detcd ${name}: warning: ${warning}\n`);
   let end: (code: number) => void = () => undefined;
   const ended = new Promise<number>((resolve) => (end = resolve));
   // Loaded only now: gRPC takes longer to load than the other commands to run.
-  const { serve: startServing } = await import('../../core/real/serve.ts');
+  const { serve: startServing, isStrangers, placedReason } = await import('../../core/real/serve.ts');
+  process.on('uncaughtException', (error) => {
+    if (isStrangers(error)) return;
+    writeLog(`detcd ${name}: ended by an error of its own: ${placedReason(error)}\n`);
+    process.exit(exitCodes.violation);
+  });
   const served = await startServing(config, {
     writeLog,
     onFailed: (reason) => {

@@ -7,10 +7,10 @@
  */
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
-import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads';
-import { threadUrl } from '../../core/real/config/package_root.ts';
+import { MessageChannel, type MessagePort, receiveMessageOnPort, type Worker } from 'node:worker_threads';
+import { startThread } from '../../core/real/config/package_root.ts';
+import { printError } from '../../core/real/host/printing.ts';
 import type { RunRequest } from '../../sim/etcd/run.ts';
-import { etcd } from '../../sim/etcd/run.ts';
 import { InterventionError } from '../../sim/faults/check.ts';
 import { isWord } from '../../sim/faults/intervention.ts';
 import {
@@ -22,6 +22,7 @@ import {
 import { shrink, ShrinkError, type Shrunk } from '../../sim/search/shrink.ts';
 import { leftInWords, loadCalls } from '../../sim/search/shrunk_words.ts';
 import { decodeRunFile, type RunFile } from '../../sim/trace/codec.ts';
+import { anySystem } from '../any_run.ts';
 import { findScenario } from '../catalogue.ts';
 import { type Command, flagInteger, flagText, type Parsed, parseFlags, print, printJson } from './command.ts';
 import { Budget, grouped, plural, styleFor, wrapped } from './format.ts';
@@ -79,7 +80,7 @@ exit codes: 0 the violation stays in what was written, 1 there is no violation t
     let threads = jobs === undefined ? undefined : started(jobs);
     let isChosen = jobs !== undefined;
     try {
-      const shrunk = shrink(etcd, request, {
+      const shrunk = shrink(anySystem, request, {
         // Asked for when the run itself has been done, so it is known how long one takes.
         get atOnce() {
           if (!isChosen && budget.elapsedMs > longRunMs) threads = started(availableParallelism());
@@ -97,7 +98,7 @@ exit codes: 0 the violation stays in what was written, 1 there is no violation t
       budget.clear();
       if (error instanceof InterventionError) throw new UsageError(`detcd shrink: ${error.message}.`);
       if (!(error instanceof ShrinkError)) throw error;
-      process.stderr.write(`detcd shrink: ${error.message}.\n`);
+      printError(`detcd shrink: ${error.message}.\n`);
       return exitCodes.violation;
     } finally {
       void threads?.close();
@@ -161,7 +162,8 @@ function filesText(
   named: Named,
 ): string {
   if (written === null) return `  digest  ${info.digest}`;
-  return `  trace   ${written.trace}\n  again   ${replayingLine(written.trace, info, named)}`;
+  const page = written.timeline === null ? '' : `  page    ${written.timeline}\n`;
+  return `${page}  trace   ${written.trace}\n  again   ${replayingLine(written.trace, info, named)}`;
 }
 
 /** What the search came to, honestly. */
@@ -223,7 +225,7 @@ class ShrinkThreads implements RunsAtOnce {
     const file = own === null ? null : { path: own.path, module: own.module };
     const { answers } = this;
     const data: ShrinkWorkerData = { base, scenario: scenario.name, file, port: port2, answers };
-    const worker = new Worker(threadUrl('shrink'), { workerData: data, transferList: [port2] });
+    const worker = startThread('shrink', { workerData: data, transferList: [port2] });
     worker.unref();
     port1.unref();
     return { worker, port: port1, open: 0 };

@@ -1,7 +1,7 @@
 /** A shrinker's thread: runs the candidates that it is handed, and says which of them still fail in the same way. */
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import type { RunRequest } from '../../sim/etcd/run.ts';
-import { etcd } from '../../sim/etcd/run.ts';
+import { anySystem } from '../any_run.ts';
 import type { Scenario } from '../../sim/etcd/scenario.ts';
 import { foundIn, runCandidate, type ShrinkCase, type ShrinkTarget } from '../../sim/search/candidates.ts';
 import { encodeRunFile } from '../../sim/trace/codec.ts';
@@ -52,7 +52,7 @@ function answerTo(
   base: RunRequest & { scenario: Scenario },
 ): ShrinkAnswer {
   try {
-    const run = runCandidate(etcd, base, candidate);
+    const run = runCandidate(anySystem, base, candidate);
     const fails = run !== null && foundIn(run.info, target) !== undefined;
     return { number, bytes: fails ? encodeRunFile(run) : null, error: null };
   } catch (error) {

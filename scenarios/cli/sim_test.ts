@@ -1,15 +1,27 @@
 /** Scenarios as tests: `simTest('nothing is lost', { seeds: 100 }, scenario)` in a file of vitest's. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { it } from 'vitest';
 import type { BugId } from '../../core/bugs.ts';
-import { runScenario } from '../../sim/etcd/run.ts';
+import type { RunRequest } from '../../sim/etcd/run.ts';
+import { hosted } from '../../sim/programs/host.ts';
+import { isPrograms, type Programs, ProgramsError } from '../../sim/programs/scenario.ts';
+import { shrink } from '../../sim/search/shrink.ts';
+import { leftInWords } from '../../sim/search/shrunk_words.ts';
+import type { SystemScenario } from '../../sim/system/port.ts';
+import type { RunFile } from '../../sim/trace/codec.ts';
+import { anySystem, runScenario } from '../any_run.ts';
 import type { Scenario } from '../../sim/etcd/scenario.ts';
 import { checkScenario } from '../../sim/run/scenario.ts';
 import { inSeconds } from '../../sim/trace/moment_text.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { findScenario } from '../catalogue.ts';
+import { plural } from './format.ts';
 import { reproducingLine } from './report.ts';
+import { differenceLines, writeRunFiles } from './run_files.ts';
+
+export { unique } from '../../sim/programs/scenario.ts';
 
 export interface SimTestOptions {
   /** New seeds to run, after those of the corpus. */
@@ -26,6 +38,10 @@ export interface SimTestOptions {
   readonly file?: string;
   /** Real time for all seeds, in ms (default 10 s for each). */
   readonly timeoutMs?: number;
+  /** Real time for shrinking a red seed of Node programs, in ms (default 10 s). */
+  readonly shrinkMs?: number;
+  /** Turns it around, for a known mistake: the test passes as soon as a seed is red with such a sentence, and fails if none is. */
+  readonly finds?: RegExp;
 }
 
 /** Seeds that have failed before, by the name of the test: JSON beside the test, to be committed. */
@@ -46,8 +62,15 @@ const goalSeedsMin = 10;
  * first that fails is appended to the corpus, and fails the test with its sentence and the lines that run it again.
  * DETCD_SEED=N runs only that seed.
  */
-export function simTest(name: string, options: SimTestOptions, scenario: Scenario): void {
-  const fault = checkScenario(scenario);
+export function simTest(
+  name: string,
+  options: SimTestOptions,
+  scenario: Scenario | SystemScenario | Programs,
+): void;
+/** Node programs, unchanged (docs/PROGRAMS.md). A red seed is also shrunk, and its timeline written. */
+export function simTest(name: string, options: SimTestOptions & Programs): void;
+export function simTest(name: string, options: SimTestOptions, scenario: object = options): void {
+  const fault = isPrograms(scenario) ? null : checkScenario(scenario);
   if (fault !== null) throw new TypeError(`simTest('${name}'): expected a Scenario: ${fault}`);
   if (!Number.isInteger(options.seeds) || options.seeds < 0) {
     throw new TypeError(
@@ -55,16 +78,25 @@ export function simTest(name: string, options: SimTestOptions, scenario: Scenari
     );
   }
   const timeout = options.timeoutMs ?? msPerSeed * (options.seeds + 10);
-  it(name, { timeout }, ({ task }) => runSimTest(name, options, scenario, task.file.filepath));
+  const [declared = ''] = (new Error().stack ?? '').split('\n').slice(2);
+  it(name, { timeout: process.env['DETCD_INSPECT'] === undefined ? timeout : 0 }, ({ task }) =>
+    runSimTest(name, options, scenario, task.file.filepath).catch((error: unknown) => {
+      // Vitest then shows the person's test, and not these lines.
+      if (error instanceof SimTestError || error instanceof ProgramsError)
+        error.stack = `${error.name}: ${name}\n${declared}`;
+      throw error;
+    }),
+  );
 }
 
 /** What the test does, for the test file at `testPath`. Throws SimTestError. */
 export async function runSimTest(
   name: string,
   options: SimTestOptions,
-  scenario: Scenario,
+  given: object,
   testPath: string,
 ): Promise<void> {
+  const scenario = isPrograms(given) ? hosted(given, options.file ?? testPath) : (given as Scenario);
   const corpusFile = corpusPath(testPath);
   const corpus = readCorpus(corpusFile);
   const known = corpus[name] ?? [];
@@ -76,14 +108,17 @@ export async function runSimTest(
     );
   }
   for (const seed of seeds) {
-    const failure = runSeed(seed, options, scenario, missed);
+    const failure = runSeed(seed, options, scenario, missed, seed === seeds[0]);
     if (failure !== null) {
+      if (options.finds?.test(failure.sentence) === true) return;
       if (!known.includes(seed)) writeCorpus(corpusFile, { ...corpus, [name]: [...known, seed] });
       throw new SimTestError(failureText(failure, name, scenario, seed, options, testPath));
     }
     // Vitest's thread must answer in between.
     await new Promise((resolve) => setImmediate(resolve)); // oxlint-disable-line no-await-in-loop
   }
+  if (options.finds !== undefined)
+    throw new SimTestError(`no seed of ${seeds.length} found ${String(options.finds)}`);
   const judged = process.env['DETCD_SEED'] === undefined && (options.goals ?? options.seeds >= goalSeedsMin);
   if (judged && missed.size > 0) {
     throw new SimTestError(`no seed of ${options.seeds} reached this goal: ${[...missed].join('; ')}`);
@@ -107,34 +142,73 @@ interface SeedFailure {
 /** Null if all held; the goals that it reached are taken out of `missed`. */
 function runSeed(
   seed: string,
-  { members, clients, durationMs, bugs }: SimTestOptions,
+  { members, clients, durationMs, bugs, finds, shrinkMs = 10_000 }: SimTestOptions,
   scenario: Scenario,
   missed: Set<string>,
+  isFirst: boolean,
 ): SeedFailure | null {
-  let info: RunInfo;
+  const request = {
+    scenario,
+    seed,
+    ...(members === undefined ? {} : { members }),
+    ...(clients === undefined ? {} : { clients }),
+    ...(durationMs === undefined ? {} : { durationMs }),
+    ...(bugs === undefined ? {} : { bugs }),
+  };
+  let file: RunFile;
   try {
-    info = runScenario({
-      scenario,
-      seed,
-      ...(members === undefined ? {} : { members }),
-      ...(clients === undefined ? {} : { clients }),
-      ...(durationMs === undefined ? {} : { durationMs }),
-      ...(bugs === undefined ? {} : { bugs }),
-    }).info;
+    file = runScenario(request);
   } catch (error) {
+    if (error instanceof ProgramsError) return { sentence: error.message, lines: [], info: null };
     const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);
     return { sentence: 'the run threw', lines: stack.split('\n'), info: null };
   }
+  const { info } = file;
+  // Under a debugger once is enough.
+  const looksCloser = info.options.programs === true && process.env['DETCD_INSPECT'] === undefined;
+  const again = looksCloser && (isFirst || !info.verdict.passed) ? runScenario(request) : file;
+  if (again.info.digest !== info.digest)
+    return {
+      sentence: 'two runs of this seed differ: something real got in',
+      lines: differenceLines(file, again),
+      info,
+    };
   for (const { goal, reached } of info.sometimes) if (reached) missed.delete(goal);
   if (info.verdict.passed) return null;
   const [first] = info.verdict.violations;
-  if (first !== undefined) return { sentence: `${first.check}: ${first.sentence}`, lines: first.lines, info };
+  if (first !== undefined) {
+    const lines = [
+      ...first.lines,
+      ...(looksCloser && finds === undefined ? shrunkLines(request, shrinkMs) : []),
+    ];
+    return { sentence: `${first.check}: ${first.sentence}`, lines, info };
+  }
   const check = info.verdict.checks.find(({ status }) => status !== 'passed' && status !== 'not promised');
   return {
     sentence: `${check?.name ?? 'a check'}: ${check?.status ?? ''} ${check?.detail ?? ''}`,
     lines: [],
     info,
   };
+}
+
+/** The fewest faults that do the same, and where to see them. */
+function shrunkLines(request: RunRequest, forMs: number): string[] {
+  const untilMs = performance.now() + forMs;
+  const { file, before, after, violation } = shrink(anySystem, request, {
+    goOn: () => performance.now() < untilMs,
+  });
+  const { trace, timeline } = writeRunFiles(join('runs', `${request.scenario.name}-${request.seed}`), file);
+  const faults = leftInWords(file, after).map((line) => `  ${line}`);
+  const story = [
+    `${faults.length} of its ${plural(before.interventions.length, 'fault')} will do:`,
+    ...faults,
+    `  then ${violation.sentence}`,
+  ];
+  return [
+    '',
+    ...(faults.length === 0 ? ['It takes no fault.'] : story),
+    `timeline: ${pathToFileURL(timeline ?? trace).href}`,
+  ];
 }
 
 function failureText(

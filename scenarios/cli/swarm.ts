@@ -9,6 +9,7 @@ import { existsSync, statSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import type { BugId } from '../../core/bugs.ts';
+import { rewriteLine } from '../../core/real/host/printing.ts';
 import { version } from '../../core/version.ts';
 import type { Scenario } from '../../sim/etcd/scenario.ts';
 import {
@@ -310,6 +311,7 @@ function sessionLine({ settings, scenarios, goalRuns, jobs, plan, timeMs }: Swar
   );
   return {
     kind: 'detcd swarm',
+    scenarios: plan.scenarios,
     version: resultsVersion,
     build: version,
     ...settings,
@@ -473,12 +475,12 @@ class SwarmProgress {
   update(state: CampaignState): void {
     if (!this.on || state.elapsedMs - this.drawnAtMs < redrawMs) return;
     this.drawnAtMs = state.elapsedMs;
-    process.stderr.write(`\r\u001b[2Kswarm  ${progressLine(state, this.ahead)} `);
+    rewriteLine(`swarm  ${progressLine(state, this.ahead)} `);
   }
 
   /** Before anything else is printed. */
   clear(): void {
-    if (this.on) process.stderr.write('\r\u001b[2K');
+    if (this.on) rewriteLine('');
   }
 }
 

@@ -227,6 +227,7 @@ function groupLines({ example, runs }: FailureGroup, { sources }: Collected, sty
     style(`  ${plural(runs.length, 'run')}: ${example.check}`, 'red'),
     wrapped(example.sentence, '    '),
     ...example.lines.slice(0, linesShown).map((line) => style(wrapped(line, '      '), 'dim')),
+    ...(example.lines.length > linesShown ? [style('      ...', 'dim')] : []),
     ...shown,
     ...(more > 0 ? [`    and ${plural(more, 'more seed')}: ${seedList(runs.slice(linesShown))}`] : []),
   ];

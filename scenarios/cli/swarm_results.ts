@@ -2,19 +2,12 @@
  * The results of a swarm: lines of JSON, only ever appended. Each session writes a line that says what it runs, then one line per run.
  * A process that is killed leaves at most one line unfinished, at the end.
  */
-import {
-  closeSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  statSync,
-  truncateSync,
-  writeSync,
-} from 'node:fs';
+import { closeSync, mkdirSync, openSync, readdirSync, statSync, truncateSync, writeSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Shard, SwarmResult } from '../../sim/search/swarm.ts';
+import { parsedJson } from '../../sim/trace/outside.ts';
 import { failureReason, UsageError } from './mistakes.ts';
+import { readOpened } from './opened_file.ts';
 
 export const resultsVersion = 1;
 export const resultsExtension = '.jsonl';
@@ -35,6 +28,8 @@ export interface SessionLine {
   readonly goalRuns: number;
   readonly jobs: number;
   readonly shard: Shard;
+  /** Older builds don't say them. */
+  readonly scenarios?: readonly string[];
   /** How many runs the file has when its part of the campaign is done; none if the clock ends it. */
   readonly runs?: number;
 }
@@ -60,7 +55,10 @@ export interface ResultsFile {
 
 /** Reads a file of results. An unfinished last line is left out. Throws UsageError that names the file and the line. */
 export function readResults(path: string): ResultsFile {
-  const text = readText(path);
+  return readOpened(path, (bytes) => parsedResults(path, bytes.toString('utf8')));
+}
+
+function parsedResults(path: string, text: string): ResultsFile {
   const end = text.lastIndexOf('\n') + 1;
   const lines = text.slice(0, end).split('\n').slice(0, -1);
   const sessions: SessionLine[] = [];
@@ -91,14 +89,6 @@ export function readResults(path: string): ResultsFile {
   return { path, sessions, results, elapsedMs: elapsedMs + sessionMs, wholeBytes };
 }
 
-function readText(path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch (error) {
-    throw new UsageError(`${path}: can't read it: ${failureReason(error)}`);
-  }
-}
-
 function damaged(path: string, line: number, found: string): UsageError {
   return new UsageError(`${path}: line ${line}: expected a line of \`detcd swarm\`, found ${found}.`);
 }
@@ -106,7 +96,7 @@ function damaged(path: string, line: number, found: string): UsageError {
 function parsedLine(path: string, line: string, number: number): SessionLine | RunLine {
   let value: unknown;
   try {
-    value = JSON.parse(line);
+    value = parsedJson(line);
   } catch {
     throw damaged(path, number, 'no JSON');
   }

@@ -2,10 +2,11 @@
  * One run of a swarm, and the thread that makes it. Whatever a run does to its thread is a finding: it throws, it never ends, it kills the
  * thread. The thread is then started again.
  */
-import { Worker } from 'node:worker_threads';
+import type { Worker } from 'node:worker_threads';
 import type { BugId } from '../../core/bugs.ts';
-import { threadUrl } from '../../core/real/config/package_root.ts';
-import { type RunRequest, runScenario } from '../../sim/etcd/run.ts';
+import { startThread } from '../../core/real/config/package_root.ts';
+import { type RunRequest } from '../../sim/etcd/run.ts';
+import { runScenario } from '../any_run.ts';
 import type { Scenario } from '../../sim/etcd/scenario.ts';
 import {
   brokenResult,
@@ -45,7 +46,7 @@ export class ThreadRunner implements Runner {
   }
 
   run(run: SwarmRun): Promise<RunAnswer> {
-    const worker = (this.worker ??= new Worker(threadUrl('swarm'), { workerData: this.settings }));
+    const worker = (this.worker ??= startThread('swarm', { workerData: this.settings }));
     const startMs = performance.now();
     return new Promise((resolve) => {
       const end = (answer: RunAnswer): void => {

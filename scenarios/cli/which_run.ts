@@ -154,7 +154,7 @@ export function requestOf(
       `${path}: was recorded with the planted bug "${name}", which this build does not have.`,
     );
   });
-  const { members, clients, durationMs, load } = info.options;
+  const { members, clients, durationMs, load, knobs = {} } = info.options;
   return {
     ...recordedScenario(info, path, scenarioFile),
     seed: info.seed,
@@ -162,6 +162,7 @@ export function requestOf(
     clients,
     durationMs,
     bugs,
+    knobs,
     interventions: info.interventions,
     ...(load === undefined ? {} : { load }),
     ...(imports.length === 0 ? {} : { imported: imports.map(({ directory }) => directory) }),

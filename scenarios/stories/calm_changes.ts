@@ -13,6 +13,9 @@ export const calmChanges: Scenario = {
   spares: 5,
   clients: 1,
   durationMs: 40_000,
+  // It promises that calls do not fail, or how long they take: that rests on etcd's own bounds.
+  knobs: {},
+  strikes: false,
   // Members that are far from each other: a change takes as long as a request of the client's.
   links: { delayMinNs: 20 * nsPerMs, delayMeanNs: 5 * nsPerMs },
   workload: expectingAnswers(registers({ ...mixedRegisters, pauseMeanMs: 100 })),

@@ -2,6 +2,7 @@ import type { Scenario } from '../../sim/etcd/scenario.ts';
 import { allAlone } from './all_alone.ts';
 import { authChurn } from './auth_churn.ts';
 import { authTrespass } from './auth_trespass.ts';
+import { badClients } from './bad_clients.ts';
 import { bitRot } from './bit_rot.ts';
 import { calmChanges } from './calm_changes.ts';
 import { calmDays } from './calm_days.ts';
@@ -16,9 +17,11 @@ import { defragStorm } from './defrag_storm.ts';
 import { diskSwarm } from './disk_swarm.ts';
 import { everythingAtOnce } from './everything_at_once.ts';
 import { failpointSwarm } from './failpoint_swarm.ts';
+import { forgedMessages } from './forged_messages.ts';
 import { fsyncErrors } from './fsync_errors.ts';
 import { fullDisk } from './full_disk.ts';
 import { hastyChanges } from './hasty_changes.ts';
+import { hostileRequests } from './hostile_requests.ts';
 import { hotKeys } from './hot_keys.ts';
 import { hungLeader } from './hung_leader.ts';
 import { laggingFollowers } from './lagging_followers.ts';
@@ -70,8 +73,8 @@ import { v2Keys } from './v2_keys.ts';
 import { v2Watches } from './v2_watches.ts';
 import { watchBehindSnapshots } from './watch_behind_snapshots.ts';
 
-/** Every scenario that `detcd` knows, in the order it lists them. A build adds new files; the order is yours. */
-export const catalogue: readonly Scenario[] = [
+/** In the order in which `detcd` lists them. A build adds new files; the order is yours. */
+const stories: readonly Scenario[] = [
   calmDays,
   leaderIsolated,
   splitVote,
@@ -142,4 +145,15 @@ export const catalogue: readonly Scenario[] = [
   returningMachines,
   v2Keys,
   v2Watches,
+  badClients,
+  forgedMessages,
+  hostileRequests,
 ];
+
+/**
+ * Every scenario that `detcd` knows. Their seeds draw bounds of members and clients, too (sim/etcd/knobs.ts), and beside each story faults
+ * follow what its members do (sim/etcd/strikes.ts), unless it says that it promises too much for that: `strikes: false`.
+ */
+export const catalogue: readonly Scenario[] = stories.map((story) => {
+  return { knobs: 'drawn', strikes: true, ...story };
+});

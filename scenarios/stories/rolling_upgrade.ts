@@ -4,7 +4,7 @@ import { mixedRegisters, registers } from '../workloads/registers.ts';
 const mixedLed = 'members of the other version led members of the first';
 const backAgain = 'every member ran the other version, and went back to the first';
 
-/** It differs from the first version only in what becomes of a txn that fails half-way, and no client here asks for one. */
+/** It differs from the first version only in what becomes of a txn that fails half-way, and no client here may ask for one. */
 const otherVersion = ['partial-txn'] as const;
 
 export const rollingUpgrade: Scenario = {
@@ -14,7 +14,7 @@ export const rollingUpgrade: Scenario = {
   members: 3,
   clients: 4,
   durationMs: 20_000,
-  workload: registers(mixedRegisters),
+  workload: registers({ ...mixedRegisters, anyCallsPer100: 0 }),
   *nemesis(story) {
     yield* story.untilLeader();
     for (let round = 0; ; round++) {

@@ -11,11 +11,14 @@ import {
   checkAuthWindows,
   type PermissionChange,
 } from '../../sim/checkers/recipes/permissions.ts';
+import { anyClientRequest } from '../../sim/etcd/any_request.ts';
 import type { Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
 import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { authKinds } from './any_calls.ts';
 
-const guardedKeys = ['left', 'right'] as const;
+/** They lie before all keys on which `meddle` gives permissions. */
+const guardedKeys = ['Left', 'Right'] as const;
 export const userPassword = bytes('secret');
 const userOf = (client: number): string => `user${client}`;
 const roleOf = (client: number): string => `role${client}`;
@@ -29,10 +32,19 @@ interface AuthChurnOptions {
   readonly quietMs: number;
 }
 
-/** The first client is root and gives and takes permissions; the others try what they may, and what they may not. */
+/** Who comes and goes: a user that root adds, changes and deletes. */
+const guest = 5;
+
+/**
+ * The first client is root and gives and takes permissions; the others try what they may, and what they may not. Root also changes other users and
+ * roles in any way that there is. What comes of that is judged as in every history (sim/checkers/auth.ts).
+ */
 export function authChurn(options: Partial<AuthChurnOptions> = {}): Workload {
   const { trespass = false, quietMs = 0 } = options;
-  return (client) => (client.number === 1 ? rule(client, quietMs) : obey(client, trespass));
+  return (client) => {
+    if (client.number === 1) return rule(client, quietMs);
+    return client.number === guest ? visit(client) : obey(client, trespass);
+  };
 }
 
 /** Until it is done: doing it twice is refused, which is as good. */
@@ -64,7 +76,8 @@ function* rule(client: WorkloadClient, quietMs: number): Script {
   client.note('ruled', {});
   while (!client.over) {
     yield* client.sleep(random.between(50, 400));
-    yield* change(client, random.pick(users), random.pick(guardedKeys), random.chance(1, 2));
+    if (random.chance(1, 2)) yield* meddle(client, random.pick(users));
+    else yield* change(client, random.pick(users), random.pick(guardedKeys), random.chance(1, 2));
   }
   if (quietMs > 0) yield* client.sleep(quietMs);
   // The rest of the run asks without a name, and may do everything.
@@ -75,6 +88,44 @@ function* rule(client: WorkloadClient, quietMs: number): Script {
     for (const key of guardedKeys)
       noteChange(client, { user: userOf(number), key, allowed: true, callNs, returnNs });
   }
+}
+
+/** Any change, or a look at one, of users and roles who are nobody in particular; or one of these roles for somebody who is. */
+function* meddle({ etcd, random }: WorkloadClient, somebody: number): Script {
+  for (let count = random.between(1, 4); count > 0; count--) {
+    const request = anyClientRequest(random, { kinds: authKinds });
+    const isOwn =
+      request.kind === 'user_change_password' && request.user_change_password.name === bytes('root');
+    if (!isOwn) yield* etcd.call(request);
+  }
+  const user = bytes(userOf(somebody));
+  const role = bytes(random.pick(['r1', 'r2']));
+  yield* etcd.call(
+    random.chance(4, 5)
+      ? { kind: 'user_grant_role', user_grant_role: { user, role } }
+      : { kind: 'user_revoke_role', user_revoke_role: { name: user, role } },
+  );
+}
+
+const keyKinds = ['put', 'range', 'delete_range', 'txn'] as const;
+
+/** Signs in as whoever there is, with one of the passwords that he may have. */
+function* visit(client: WorkloadClient): Script {
+  const { etcd, random } = client;
+  while (!client.over) {
+    const [name, password] = [bytes(random.pick(['u1', 'u2'])), bytes(random.pick(['secret', 'other', '']))];
+    const signedIn = yield* etcd.authenticate(name, password);
+    for (
+      let calls = signedIn.status === 'ok' ? random.between(5, 30) : 0;
+      calls > 0 && !client.over;
+      calls--
+    ) {
+      yield* etcd.call(anyClientRequest(random, { kinds: keyKinds }));
+      yield* client.sleep(random.between(10, 60));
+    }
+    yield* client.sleep(random.between(20, 200));
+  }
+  yield* etcd.signOut();
 }
 
 /** One permission given or taken, until it is certain, and written down with its time. */
@@ -105,6 +156,7 @@ function* obey(client: WorkloadClient, trespass: boolean): Script {
   }
   for (let count = 1; !client.over; count++) {
     yield* client.sleep(random.between(10, 120));
+    if (random.chance(1, 4)) yield* etcd.call(anyClientRequest(random, { kinds: keyKinds }));
     if (trespass && random.chance(1, 2)) {
       yield* tryOtherWays(client, user, guardedKeys);
       continue;

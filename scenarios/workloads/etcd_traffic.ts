@@ -9,6 +9,7 @@ import { bytes, prefixRange } from '../../core/client/keys.ts';
 import type { LeaseId } from '../../core/store/mvcc/revision.ts';
 import type { Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { amongAnyCalls } from './any_calls.ts';
 import { pickWeighted, Traffic, trafficDefaults, type TrafficOptions, type Weights } from './traffic.ts';
 
 export type EtcdChoice =
@@ -53,6 +54,7 @@ export interface EtcdTrafficOptions extends TrafficOptions {
 
 const etcdTrafficDefaults: Omit<EtcdTrafficOptions, 'mix'> = {
   ...trafficDefaults,
+  anyCallsPer100: 25,
   keys: 10,
   txnOperations: 4,
   leaseTtlSeconds: 5,
@@ -69,7 +71,8 @@ export const etcdTrafficRange = prefixRange(bytes(keyPrefix));
 export function etcdTraffic(
   options: Partial<EtcdTrafficOptions> & Pick<EtcdTrafficOptions, 'mix'>,
 ): Workload {
-  return (client) => new EtcdTraffic(client, { ...etcdTrafficDefaults, ...options }).run();
+  const all = { ...etcdTrafficDefaults, ...options };
+  return amongAnyCalls(all, (client) => new EtcdTraffic(client, all).run());
 }
 
 class EtcdTraffic extends Traffic {

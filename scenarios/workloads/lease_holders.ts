@@ -13,6 +13,8 @@ interface Held {
   readonly key: string;
   readonly lease: LeaseId;
   readonly ttl: number;
+  /** Of the put. */
+  readonly revision: number;
 }
 
 /** After the faults, a lease that nobody renews ends within its time, extended by an election, and the time to notice. */
@@ -48,13 +50,13 @@ function* take({ etcd, random }: WorkloadClient, key: string): Script<Held | nul
   if (granted.status !== 'ok') return null;
   const { ID: lease, TTL: ttl } = granted.response;
   const put = yield* etcd.put(bytes(key), bytes('held'), { lease });
-  return put.status === 'ok' ? { key, lease, ttl } : null;
+  return put.status === 'ok' ? { key, lease, ttl, revision: put.response.header.revision } : null;
 }
 
 /** Renews for a while. As long as the client may believe that it holds the lease, nobody may find the key gone. */
 function* keep(
   client: WorkloadClient,
-  { key, lease, ttl }: Held,
+  { key, lease, ttl, revision }: Held,
   { clockFastPpm }: LeaseHolderOptions,
 ): Script {
   const { etcd, random } = client;
@@ -67,7 +69,8 @@ function* keep(
     if (before.kind !== 'kept') break;
     const got = yield* etcd.get(bytes(key), { serializable: random.chance(1, 4) });
     if (got.status !== 'ok' || got.response.count > 0) continue;
-    if ((yield* etcd.now()) < before.untilNs - soonerNs)
+    // A serializable read may be answered by a member that has not heard of the put yet.
+    if ((yield* etcd.now()) < before.untilNs - soonerNs && got.response.header.revision >= revision)
       client.note('vanished', { key, lease: String(lease) });
     break;
   }

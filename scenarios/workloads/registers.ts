@@ -3,6 +3,7 @@
  */
 import type { Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { amongAnyCalls } from './any_calls.ts';
 import { KeyPicker, Pace, trafficDefaults, type TrafficOptions } from './traffic.ts';
 
 export interface RegistersOptions extends Partial<TrafficOptions> {
@@ -22,6 +23,7 @@ export const mixedRegisters: RegistersOptions = {
   put: 35,
   compareAndSwap: 20,
   delete: 5,
+  anyCallsPer100: 25,
 };
 
 /**
@@ -29,7 +31,7 @@ export const mixedRegisters: RegistersOptions = {
  * write it saw; a swap expects the value its client saw last, so that some succeed and some don't.
  */
 export function registers(options: RegistersOptions): Workload {
-  return (client) => registerClient(client, options);
+  return amongAnyCalls({ ...trafficDefaults, ...options }, (client) => registerClient(client, options));
 }
 
 function* registerClient(client: WorkloadClient, options: RegistersOptions): Script {

@@ -161,9 +161,15 @@ export function pickWeighted<Choice extends string>(random: RandomStream, weight
 /** What all mixes have in common: when a client asks, and for which keys. */
 export interface TrafficOptions extends PaceOptions {
   readonly keyChoice: KeyChoice;
+  /** Of a hundred clients so many use all of the API instead (any_calls.ts). */
+  readonly anyCallsPer100: number;
 }
 
-export const trafficDefaults: TrafficOptions = { ...paceDefaults, keyChoice: uniformKeys };
+export const trafficDefaults: TrafficOptions = {
+  ...paceDefaults,
+  keyChoice: uniformKeys,
+  anyCallsPer100: 0,
+};
 
 /** One client that does one operation after the other for as long as it is let. */
 export abstract class Traffic {

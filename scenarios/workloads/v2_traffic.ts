@@ -68,7 +68,10 @@ function requestOf(
   const kind = pickWeighted(random, mix);
   const key = random.pick(keys);
   const ttl = random.chance(livingPer100, 100) ? { ttl: random.between(1, 2) } : {};
-  const compared = random.chance(1, 2) ? { prevValue: seen.value } : { prevIndex: seen.index };
+  const [prevValue, prevIndex] = [seen.value, seen.index];
+  // With both of them one may hold, and the other not.
+  const both = { prevValue, prevIndex: prevIndex + random.below(2) };
+  const compared = random.pick([{ prevValue }, { prevIndex }, both]);
   const comparison = seen.value === '' ? { prevIndex: seen.index } : compared;
   switch (kind) {
     case 'get':

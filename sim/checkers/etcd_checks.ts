@@ -6,11 +6,19 @@
  * report, `detcd check`, the page and the exit code all follow from the record, so a new checker is a record here; a large one has
  * its own chapter, as watches and leases have, and one line here.
  */
+import { authGuarantee, checkAuth } from './auth.ts';
 import { type EtcdHistory, onFastestClock } from './history/etcd_history.ts';
 import { checkLeases, leaseGuarantees } from './leases.ts';
 import type { Guarantee, HistoryCheck, TimeText } from './linearizability/report.ts';
 import type { Changes } from './store/changes.ts';
-import { checkStore, storeGuarantee, type StoreReport } from './store/check.ts';
+import {
+  checkPacked,
+  checkStore,
+  storeGuarantee,
+  type StoreOptions,
+  type StoreReport,
+} from './store/check.ts';
+import type { PackedHistory } from './store/packed_history.ts';
 import { checkWatches, watchGuarantees } from './watches.ts';
 
 interface HistoryChecker {
@@ -39,6 +47,14 @@ interface Broken {
 /** In the order of the report. */
 const historyCheckers: readonly HistoryChecker[] = [
   {
+    guarantees: { auth: authGuarantee },
+    concerns: ({ auth = [] }) => auth.length > 0,
+    judge({ auth = [] }, _changes, time) {
+      const { checks, violations } = checkAuth(auth, time);
+      return { checks, violations: violations.map((each) => ({ ...each, guarantee: 'auth' })) };
+    },
+  },
+  {
     guarantees: watchGuarantees,
     concerns: ({ watches }) => watches.length > 0,
     judge: (history, changes, time) => checkWatches(history, changes, time),
@@ -65,11 +81,12 @@ export interface EtcdReport {
   readonly violations: readonly EtcdViolation[];
 }
 
-export function checkEtcd(
-  history: EtcdHistory,
-  options: { readonly stepsMax: number; readonly time?: TimeText },
-): EtcdReport {
-  const store = checkStore(onFastestClock(history, history.clocks?.fastPpm ?? 0), options);
+/** `packed`: all operations of a history without leases, if they are in columns already; `history` then needs only those that are not plain. */
+export function checkEtcd(history: EtcdHistory, options: StoreOptions, packed?: PackedHistory): EtcdReport {
+  const store =
+    packed !== undefined
+      ? checkPacked(packed, history, options)
+      : checkStore(onFastestClock(history, history.clocks?.fastPpm ?? 0), options);
   const checks: HistoryCheck[] = [store.check];
   const violations: EtcdViolation[] = storeViolations(store);
   const concerned = historyCheckers.filter(({ concerns }) => concerns(history));

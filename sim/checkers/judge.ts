@@ -4,13 +4,32 @@
  */
 import { checkEtcd } from './etcd_checks.ts';
 import type { EtcdHistory } from './history/etcd_history.ts';
+import { mapsIn } from './history/edn.ts';
 import { excerpt, HistoryFormatError, parseLine } from './history/file_reading.ts';
-import { isJepsenLog, parseJepsenEdn, parseJepsenEtcd } from './history/jepsen.ts';
-import { isJsonLines, parseJsonLines } from './history/json_lines.ts';
-import { type KvOperation, toKvOperation } from './history/registers.ts';
-import { parsePorcupineKv, type TextOperation } from './history/text_history.ts';
-import type { LinearizabilityReport } from './linearizability/check.ts';
+import {
+  beginningsOf,
+  callsOf,
+  callWords,
+  isJepsenLog,
+  isolation,
+  type JepsenHistory,
+  jepsenModels,
+  modelsOf,
+  preparing,
+  readJepsenLog,
+  readJepsenMaps,
+  registersOf,
+  registerWords,
+  textsOf,
+  transactionsOf,
+  withBeginnings,
+} from './history/jepsen.ts';
+import { isJsonLines, parseJsonLines, readJsonLines } from './history/json_lines.ts';
+import type { ObjectOperation, Transaction } from './history/operation.ts';
+import { toKvOperation } from './history/registers.ts';
+import type { CheckOptions, LinearizabilityReport } from './linearizability/check.ts';
 import { checkLinearizability } from './linearizability/keys.ts';
+import type { Budget } from './linearizability/model.ts';
 import {
   countText,
   type HistoryCheck,
@@ -19,6 +38,7 @@ import {
   plural,
 } from './linearizability/report.ts';
 import { checkTextStore } from './linearizability/texts.ts';
+import { type JudgeObject, objects } from './objects/models.ts';
 import { barrierRecipes } from './recipes/barriers.ts';
 import { discoveryRecipes } from './recipes/discovery.ts';
 import { ownerRecipes } from './recipes/exclusion.ts';
@@ -29,7 +49,9 @@ import { queueRecipes } from './recipes/queues.ts';
 import type { FormHistory, RecipeForm } from './recipes/recipe.ts';
 import { transactionRecipes } from './recipes/transactions.ts';
 import { checkSessions, sessionGuarantees } from './sessions.ts';
+import { PackedHistory } from './store/packed_history.ts';
 import { checkWholeStore } from './store/without_revisions.ts';
+import { checkLevel, levelNames, type Picture } from './transactions/levels.ts';
 import { v2Recipes } from './v2/form.ts';
 
 /**
@@ -52,31 +74,73 @@ export const recipeNames: readonly string[] = recipeForms.map(({ recipe }) => re
 
 /**
  * `store`: all of etcd by revisions. `registers`: single keys by their values. `sessions`: only that no client goes back behind
- * what it saw or wrote. `texts`: keys that can be appended to. The others: recipes.
+ * what it saw or wrote. `texts`: keys that can be appended to. The others: recipes, and the isolation levels of transactions.
  */
-export const modelNames: readonly string[] = ['store', 'registers', 'sessions', 'texts', ...recipeNames];
+export const modelNames: readonly string[] = [
+  'store',
+  'sessions',
+  ...jepsenModels,
+  ...recipeNames,
+  ...levelNames.map(modelOf),
+];
+
+/** `snapshot isolation` as a word of the command line. */
+function modelOf(level: string): string {
+  return level.replaceAll(' ', '-');
+}
 
 export type Recorded =
-  | { readonly form: 'detcd JSON lines' | "etcd's robustness report"; readonly history: EtcdHistory }
-  | { readonly form: "Jepsen's log" | "Jepsen's EDN"; readonly registers: readonly KvOperation[] }
-  | { readonly form: 'JSON lines of a recipe'; readonly recipe: RecipeHistory }
-  | { readonly form: "Porcupine's log"; readonly texts: readonly TextOperation[] };
+  | {
+      readonly form: 'detcd JSON lines' | "etcd's robustness report";
+      readonly history: EtcdHistory;
+      readonly packed?: Packed;
+    }
+  | { readonly form: "Jepsen's log" | "Jepsen's EDN" | "Jepsen's JSON"; readonly jepsen: JepsenHistory }
+  | { readonly form: 'JSON lines of a recipe'; readonly recipe: RecipeHistory };
 
 /** Reads a history, telling its form by its first line. Throws HistoryFormatError. */
 export function parseRecorded(recorded: string): Recorded {
   // Some programs put a mark of the byte order first.
   const text = recorded.replace(/^\uFEFF/, '');
-  const first = /\S[^\n]*/.exec(text)?.[0] ?? '';
+  const [first = ''] = /\S[^\n]*/.exec(text) ?? [];
   if (isRecipeLines(first)) return { form: 'JSON lines of a recipe', recipe: parseRecipeLines(text) };
-  if (isJsonLines(first)) return { form: 'detcd JSON lines', history: parseJsonLines(text) };
-  if (isJepsenLog(first)) return { form: "Jepsen's log", registers: parseJepsenEtcd(text) };
-  if (/^\{:process \d+, :type :\w+, :f :(?:get|put|append)\b/.test(first)) {
-    return { form: "Porcupine's log", texts: parsePorcupineKv(text) };
-  }
-  if (/^\s*\[?\s*(?:#[\w.]+)?\{\s*:/.test(first))
-    return { form: "Jepsen's EDN", registers: parseJepsenEdn(text) };
-  const forms = "detcd's JSON lines, a Jepsen log or EDN maps, or a Porcupine log";
+  if (isJsonLines(first)) return recordedLines(text);
+  if (isJepsenLog(first)) return { form: "Jepsen's log", jepsen: readJepsenLog(text) };
+  const maps = mapsIn(text);
+  if (maps === 'EDN') return { form: "Jepsen's EDN", jepsen: readJepsenMaps(text, false) };
+  // Others write JSON, too; an event of Jepsen's says what became of it.
+  if (maps === 'JSON' && /"type"\s*:\s*"(?:invoke|ok|fail|info)"/.test(text.slice(0, 10_000)))
+    return { form: "Jepsen's JSON", jepsen: readJepsenMaps(text, true) };
+  const forms = "detcd's JSON lines, or a Jepsen log, EDN maps or JSON";
   throw new HistoryFormatError(1, forms, otherFile(first));
+}
+
+/** A history in columns, and what the columns do not hold. */
+interface Packed {
+  readonly columns: PackedHistory;
+  readonly rest: EtcdHistory;
+}
+
+/** The store's check reads columns, which take a tenth of the memory: objects are made only for whoever asks, as the checks of leases do. */
+function recordedLines(text: string): Recorded {
+  const form = 'detcd JSON lines';
+  const columns = new PackedHistory();
+  const others = readJsonLines(text, (operation) => columns.add(operation));
+  const operations = Array.from(columns.keptOperations(), ([, operation]) => operation);
+  if (
+    columns.count === 0 ||
+    columns.withoutRevision >= 0 ||
+    operations.some(({ input }) => input.kind === 'lease_grant')
+  )
+    return { form, history: parseJsonLines(text) };
+  let history: EtcdHistory | undefined;
+  return {
+    form,
+    packed: { columns, rest: { ...others, operations } },
+    get history() {
+      return (history ??= parseJsonLines(text));
+    },
+  };
 }
 
 /** What a file is that holds no history, by its first line. */
@@ -95,6 +159,8 @@ export interface Judgement {
   readonly operations: number;
   readonly checks: readonly HistoryCheck[];
   readonly violations: readonly JudgedViolation[];
+  /** Of each key, the operations in an order that explains every answer; empty where none was found. */
+  readonly order?: LinearizabilityReport['linearizations'];
 }
 
 /** What every check can say of a violation; `data` is its explanation for programs. */
@@ -103,10 +169,13 @@ interface JudgedViolation {
   readonly sentence: string;
   readonly lines: readonly string[];
   readonly data: unknown;
+  /** The first is the one that has no place. */
+  readonly operations?: readonly number[];
+  /** Of transactions that wait for each other. */
+  readonly picture?: Picture;
 }
 
-export interface JudgeOptions {
-  readonly stepsMax: number;
+export interface JudgeOptions extends Budget {
   /** The model that suits the history unless told. */
   readonly model?: string;
 }
@@ -131,8 +200,8 @@ export function judgeRecorded(recorded: Recorded, options: JudgeOptions): Judgem
 
 function isEmpty(recorded: Recorded): boolean {
   if ('recipe' in recorded) return recorded.recipe.operations === 0;
-  if ('texts' in recorded) return recorded.texts.length === 0;
-  if ('registers' in recorded) return recorded.registers.length === 0;
+  if ('jepsen' in recorded) return recorded.jepsen.operations.length === 0;
+  if (recorded.packed !== undefined) return false;
   const { operations, watches } = recorded.history;
   return operations.length + watches.length === 0;
 }
@@ -146,52 +215,104 @@ function readable(text: string): string {
 }
 
 function judgeByForm(recorded: Recorded, options: JudgeOptions): Judgement {
-  const { model, stepsMax } = options;
+  const { model, ...budget } = options;
   if ('recipe' in recorded) {
     const { form, recipe } = recorded;
     suits(recorded, model, [recipe.form.recipe]);
-    return judgeRecipe(form, recipe, stepsMax);
+    return judgeRecipe(form, recipe, budget);
   }
-  if ('texts' in recorded) {
-    suits(recorded, model, ['texts']);
-    const report = checkTextStore(recorded.texts, { stepsMax, time: lineOfLog });
-    return byKeys(recorded.form, 'texts', recorded.texts.length, report);
-  }
-  if ('registers' in recorded) {
-    suits(recorded, model, ['registers']);
-    const report = checkLinearizability(recorded.registers, { stepsMax, time: lineOfLog });
-    return byKeys(recorded.form, 'registers', recorded.registers.length, report);
-  }
+  if ('jepsen' in recorded) return judgeJepsen(recorded, options);
   suits(recorded, model, ['store', 'registers', 'sessions']);
+  const { packed } = recorded;
+  if (packed !== undefined && (model ?? 'store') === 'store')
+    return judgeEtcd(recorded.form, packed.rest, budget, packed.columns);
   const { history } = recorded;
   if (model === 'sessions') return judgeSessions(recorded.form, history);
   if (model === 'registers') {
     const registers = history.operations.map(toKvOperation);
     if (!registers.every((each) => each !== null)) {
       throw new JudgeError(
-        '--model registers: the history has operations on more than one key, or with leases',
+        '--model registers: the history has operations on more than one key, answers about another one, or leases',
       );
     }
-    return byKeys(
-      recorded.form,
-      'registers',
-      registers.length,
-      checkLinearizability(registers, { stepsMax }),
-    );
+    return byKeys(recorded.form, 'registers', registers.length, checkLinearizability(registers, budget));
   }
-  return judgeEtcd(recorded.form, history, stepsMax);
+  return judgeEtcd(recorded.form, history, budget);
+}
+
+function judgeJepsen(recorded: Recorded & { jepsen: JepsenHistory }, options: JudgeOptions): Judgement {
+  const { form, jepsen } = recorded;
+  const levels = levelNames.map(modelOf);
+  const names = modelsOf(jepsen);
+  suits(
+    recorded,
+    options.model,
+    names.flatMap((name) => (name === isolation ? levels : [name])),
+  );
+  const [own] = names;
+  const strictest = jepsen.hasTime ? 'strict-serializable' : 'strong-session-serializable';
+  const model = options.model ?? (own === isolation ? strictest : (own as string));
+  const count = jepsen.operations.length;
+  const budget = { ...options, time: lineOfLog, isTimeless: !jepsen.hasTime };
+  if (levels.includes(model))
+    return judgeByLevel(form, transactionsOf(jepsen), levelNames[levels.indexOf(model)] as string);
+  if (model === 'texts') return byKeys(form, model, count, checkTextStore(textsOf(jepsen), budget));
+  if (model === 'registers') return byKeys(form, model, count, judgeRegisters(jepsen, budget));
+  const judge = (calls: readonly ObjectOperation[]): LinearizabilityReport =>
+    (objects[model] as JudgeObject)(calls, { ...budget, describe: callWords });
+  if (model !== 'multi-register') return byKeys(form, model, count, judge(callsOf(jepsen)));
+  const [first, other] = withBeginnings(callsOf(jepsen)) as [ObjectOperation[], ObjectOperation[]];
+  const report = judge(first);
+  const better = report.verdict === 'violation' && other !== first ? judge(other) : report;
+  return byKeys(form, model, count, better.verdict === 'violation' ? report : better);
+}
+
+/** A register that can't have begun in the likeliest way may have in another. */
+function judgeRegisters(jepsen: JepsenHistory, options: CheckOptions): LinearizabilityReport {
+  const registers = registersOf(jepsen);
+  const beginnings = beginningsOf(registers);
+  const first = new Map<string, LinearizabilityReport>();
+  for (;;) {
+    const all = [...preparing(beginnings), ...registers];
+    const report = checkLinearizability(all, { ...options, describe: registerWords, hasVersions: true });
+    const culprit = report.violations[0]?.operations[0];
+    if (culprit === undefined) return report;
+    const key = all.find(({ id }) => id === culprit)?.input.key ?? '';
+    const others = beginnings.get(key)?.slice(1) ?? [];
+    if (!first.has(key)) first.set(key, report);
+    if (others.length === 0) return first.get(key) ?? report;
+    beginnings.set(key, others);
+  }
 }
 
 function judgeRecipe(
   form: Recorded['form'],
   { form: { recipe, name, guarantee }, operations, judge }: RecipeHistory,
-  stepsMax: number,
+  budget: Budget,
 ): Judgement {
-  const { verdict, violations, more, checks } = judge(stepsMax);
+  const { verdict, violations, more, checks } = judge(budget);
   const status = verdict === 'violation' ? 'violated' : verdict === 'unknown' ? 'unknown' : 'passed';
   const check = { name, guarantee, status, detail: `${plural(operations, 'operation')}${more}` } as const;
   const judged = violations.map((each) => ({ check: name, ...each }));
   return { form, model: recipe, verdict, operations, checks: checks ?? [check], violations: judged };
+}
+
+function judgeByLevel(
+  form: Recorded['form'],
+  transactions: readonly Transaction[],
+  level: string,
+): Judgement {
+  const { check, violations } = checkLevel(transactions, level, lineOfLog);
+  const verdict = violations.length > 0 ? 'violation' : 'linearizable';
+  const judged = violations.map((each) => ({ check: check.name, ...each }));
+  return {
+    form,
+    model: modelOf(level),
+    verdict,
+    operations: transactions.length,
+    checks: [check],
+    violations: judged,
+  };
 }
 
 function judgeSessions(form: Recorded['form'], { operations }: EtcdHistory): Judgement {
@@ -217,32 +338,45 @@ function byKeys(
   operations: number,
   report: LinearizabilityReport,
 ): Judgement {
-  const { verdict, checks, violations, explanations } = report;
+  const { verdict, checks, violations, explanations, linearizations } = report;
   const judged = violations.map((violation: HistoryViolation, at): JudgedViolation => ({
     check: violation.check,
     sentence: violation.sentence,
     lines: violation.lines,
     data: explanations[at] ?? { operations: violation.operations },
+    operations: violation.operations,
   }));
-  return { form, model, verdict, operations, checks, violations: judged };
+  return { form, model, verdict, operations, checks, violations: judged, order: linearizations };
 }
 
 /** By revisions, with watches and leases; where answers carry none by values: single keys, or else the whole store. */
-function judgeEtcd(form: Recorded['form'], history: EtcdHistory, stepsMax: number): Judgement {
+function judgeEtcd(
+  form: Recorded['form'],
+  history: EtcdHistory,
+  budget: Budget,
+  packed?: PackedHistory,
+): Judgement {
   const { operations, watches } = history;
-  const { store, checks, violations } = checkEtcd(history, { stepsMax });
+  const { store, checks, violations } = checkEtcd(history, budget, packed);
   if (store === 'inapplicable' && watches.length === 0) {
     const registers = operations.map(toKvOperation);
     if (registers.every((each) => each !== null)) {
-      return byKeys(form, 'registers', registers.length, checkLinearizability(registers, { stepsMax }));
+      return byKeys(form, 'registers', registers.length, checkLinearizability(registers, budget));
     }
-    const whole = checkWholeStore(operations, { stepsMax });
+    const whole = checkWholeStore(operations, budget);
     if (whole !== null) return byKeys(form, 'store', operations.length, whole);
   }
   const decided = checks.every(({ status }) => status === 'passed');
   const verdict = violations.length > 0 ? 'violation' : decided ? 'linearizable' : 'unknown';
   const judged = violations.map(({ check, sentence, lines, data }) => ({ check, sentence, lines, data }));
-  return { form, model: 'store', verdict, operations: operations.length, checks, violations: judged };
+  return {
+    form,
+    model: 'store',
+    verdict,
+    operations: packed?.count ?? operations.length,
+    checks,
+    violations: judged,
+  };
 }
 
 interface RecipeHistory extends FormHistory {

@@ -16,6 +16,7 @@ import type { RequestOp } from '../../core/api/kv.ts';
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import {
   type EtcdOperation,
+  type EtcdResponse,
   grantedLease,
   grantedTtl,
   headerOf,
@@ -45,12 +46,19 @@ interface Hold {
 
 export function livesOf(operations: readonly EtcdOperation[]): Map<LeaseId, Life> {
   const lives = new Map<LeaseId, Life>();
+  const seen = new Set<LeaseId>();
   for (const operation of operations) {
     const { outcome } = operation;
     const lease = grantedLease(operation);
-    if (outcome.status !== 'ok' || lease === null) continue;
+    if (outcome.status === 'fail' || lease === null) continue;
+    // Of one that was granted again nobody knows which life an answer speaks of.
+    if (seen.has(lease)) lives.delete(lease);
     const ttl = grantedTtl(operation);
-    if (ttl === undefined || lives.has(lease)) continue;
+    if (outcome.status !== 'ok' || ttl === undefined || seen.has(lease)) {
+      seen.add(lease);
+      continue;
+    }
+    seen.add(lease);
     const ttlNs = ttl * nsPerSecond;
     lives.set(lease, {
       lease,
@@ -83,11 +91,13 @@ function sort(operation: EtcdOperation, lives: ReadonlyMap<LeaseId, Life>): void
     if (output?.kind === 'error') life?.gone.push(operation);
     else life?.ends.push(operation);
   } else if (input.kind === 'put' || input.kind === 'txn') {
-    for (const lease of leasesOf(input)) {
-      const life = lives.get(lease);
-      if (output?.kind === 'error' && output.error === 'leaseNotFound') life?.gone.push(operation);
-      else if (output !== null && output.kind !== 'error') life?.alive.push(operation);
-    }
+    if (output?.kind === 'error') {
+      // One of those that it names is gone; which one is certain only if there is no other.
+      const [lease, ...others] = new Set(leasesIn(input));
+      if (output.error === 'leaseNotFound' && lease !== undefined && others.length === 0)
+        lives.get(lease)?.gone.push(operation);
+    } else if (output !== null)
+      for (const lease of attachedBy(input, output)) lives.get(lease)?.alive.push(operation);
   }
   if (
     output?.kind === 'range' &&
@@ -99,9 +109,19 @@ function sort(operation: EtcdOperation, lives: ReadonlyMap<LeaseId, Life>): void
   }
 }
 
-function leasesOf(input: RequestOp): LeaseId[] {
+/** All leases that a request names. */
+function leasesIn(input: RequestOp): LeaseId[] {
   if (input.kind === 'put') return input.put.lease ? [input.put.lease] : [];
-  return input.kind === 'txn' && input.txn.failure.length === 0 ? input.txn.success.flatMap(leasesOf) : [];
+  return input.kind === 'txn' ? [...input.txn.success, ...input.txn.failure].flatMap(leasesIn) : [];
+}
+
+/** Those that got a key by it: of a txn, on the branch that was taken. */
+function attachedBy(input: RequestOp, output: EtcdResponse | undefined): LeaseId[] {
+  if (input.kind === 'put') return leasesIn(input);
+  if (input.kind !== 'txn' || output?.kind !== 'txn') return [];
+  const { succeeded, responses } = output.txn;
+  const taken = succeeded ? input.txn.success : input.txn.failure;
+  return taken.flatMap((each, i) => attachedBy(each, responses[i]));
 }
 
 /** More members than a cluster of etcd should have (etcd: FAQ, 7 at most), with room. */

@@ -5,15 +5,23 @@
  */
 import { errors } from '../../core/api/errors.ts';
 import type { Compare, PutRequest } from '../../core/api/kv.ts';
-import type { ClientRequest, SuccessResponse } from '../../core/api/rpcs.ts';
+import {
+  type AuthRequest,
+  type ClientRequest,
+  isRequestOp,
+  type SuccessResponse,
+} from '../../core/api/rpcs.ts';
 import type { Event, WatchResponse } from '../../core/api/watch.ts';
 import { assert, fail } from '../../core/base/assert.ts';
 import { type ByteString, compareStrings, emptyByteString, fromText, toText } from '../../core/base/bytes.ts';
 import type { KeeperId, Outcome, WatchId, WatchOptions } from '../../core/client/api.ts';
 import type { Caller, CallId, ClientObserver } from '../../core/client/calls.ts';
+import { authRefusalOf, isAboutAuth } from '../checkers/auth.ts';
 import { requestJson, watchRequestJson } from '../checkers/history/call_json.ts';
 import { commandText, pairsText } from '../checkers/history/call_words.ts';
 import {
+  type AuthInput,
+  type AuthOperation,
   type EtcdHistory,
   type EtcdOperation,
   type EtcdRequest,
@@ -24,18 +32,20 @@ import {
   isOneKey,
   type ReceivedResponse,
   revisionOf,
+  type SignIn,
   startRevisionOf,
   type StoreError,
   storeErrors,
   type WatchRecord,
   watchResponseKind,
 } from '../checkers/history/etcd_history.ts';
+import type { Operation } from '../checkers/history/operation.ts';
 import { type KvInput, type KvOperation, toKvOperation } from '../checkers/history/registers.ts';
 import { Kind, operationKindNames, statusNames } from '../trace/kinds.ts';
 import type { World } from './world.ts';
 
-/** A request that changes or shows keys or leases, and its answer. */
-export interface RecordedCall {
+/** A request that changes or shows keys or leases (of users and roles: `RecordedCall<AuthCall>`), and its answer. */
+export interface RecordedCall<Request extends ClientRequest = EtcdRequest> {
   /** Unique among all calls of a run, counting up from 1 in their order. */
   readonly id: number;
   /** Who called. After an unknown outcome a client goes on under a new number, for its old one may still be at it. */
@@ -48,12 +58,17 @@ export interface RecordedCall {
   /** -1: no answer yet. */
   returnNs: number;
   returnSequence: number;
-  readonly request: EtcdRequest;
+  readonly request: Request;
+  /** Who the client was signed in as; null: nobody. */
+  readonly user: Credentials | null;
   /** A text method of the script's client made it (`textRequests`). */
   readonly isText: boolean;
   /** Null as long as it is under way. */
   outcome: Outcome | null;
 }
+
+type Credentials = SignIn['authenticate'];
+type AuthCall = AuthRequest | SignIn;
 
 /** A watch of a script, across all streams that carried it. */
 export interface RecordedWatch extends WatchRecord {
@@ -63,6 +78,8 @@ export interface RecordedWatch extends WatchRecord {
 /** The calls and watches of a run's clients, and the counters that number them. */
 export class CallHistory {
   readonly calls: RecordedCall[] = [];
+  /** What was asked about users and roles. */
+  readonly authCalls: RecordedCall<AuthCall>[] = [];
   readonly watches: RecordedWatch[] = [];
   private ids = 0;
   private sequence = 0;
@@ -100,11 +117,12 @@ export class CallHistory {
     });
   }
 
-  /** Every key that a request names by itself, as text, in the order of text. */
+  /** Every key that a request names by itself and that can be asked for as text, in the order of text. */
   keys(): string[] {
     const keys = new Set<ByteString>();
     for (const { request } of this.calls) addKeys(request, keys);
-    return [...keys].map(toText).sort(compareStrings);
+    const texts = [...keys].filter((key) => key !== '' && fromText(toText(key)) === key).map(toText);
+    return texts.sort(compareStrings);
   }
 }
 
@@ -127,8 +145,10 @@ interface Open {
   readonly operation: number;
   readonly invokeEvent: number;
   /** Null for requests that no checker judges. */
-  readonly record: RecordedCall | null;
+  readonly record: Pick<RecordedCall, 'returnNs' | 'returnSequence' | 'outcome'> | null;
   readonly by: Caller;
+  /** Whom the client is if it succeeds; null: who it was. */
+  readonly signsInAs: Credentials | null;
   readonly isText: boolean;
   /** An intervention made it, not the client's script. */
   readonly isByHand: boolean;
@@ -148,6 +168,8 @@ export class CallRecorder implements ClientObserver {
   isText = false;
   /** The next call or watch is made by an intervention, `cause` is its trace row; null: by the client's script or its keepers. */
   byHand: { readonly cause: number } | null = null;
+  /** Who the script is signed in as. */
+  user: Credentials | null = null;
   private readonly world: World;
   private readonly history: CallHistory;
   private readonly endpoint: number;
@@ -159,17 +181,23 @@ export class CallRecorder implements ClientObserver {
   private readonly keepers = new Map<KeeperId, number>();
   private ownProcess = 0;
 
-  constructor(world: World, history: CallHistory, number: number) {
+  /** `process` is who calls in the history, client `number` of the run. */
+  constructor(world: World, history: CallHistory, number: number, process: number) {
     this.world = world;
     this.history = history;
     this.endpoint = world.endpointOfClient(number);
     this.client = world.nameOf(this.endpoint);
-    this.process = number;
+    this.process = process;
   }
 
   /** Calls under way. */
   get openCalls(): number {
     return this.open.size;
+  }
+
+  /** Watches that nobody has ended: those of the script that go on hearing. */
+  get openWatches(): Iterable<RecordedWatch> {
+    return this.watches.values();
   }
 
   /** The history's id of a call, and the trace row of its invocation. */
@@ -196,19 +224,25 @@ export class CallRecorder implements ClientObserver {
       invokeEvent: this.traceInvoke(moment, byHand?.cause ?? -1, request, isText),
       record: this.record(moment, request, isText),
       by,
+      signsInAs: request.kind === 'authenticate' ? request.authenticate : null,
       isText,
       isByHand: byHand !== null,
     });
   }
 
   /** Written out: with a spread each record would get a shape of its own when its time of return is set. */
-  private record(
+  private record(moment: Moment, request: ClientRequest, isText: boolean): Open['record'] {
+    if (isJudged(request)) return this.keep(this.history.calls, moment, request, isText);
+    return isAboutAuth(request) ? this.keep(this.history.authCalls, moment, request, isText) : null;
+  }
+
+  private keep<Request extends ClientRequest>(
+    calls: RecordedCall<Request>[],
     { id, process, callNs, callSequence }: Moment,
-    request: ClientRequest,
+    request: Request,
     isText: boolean,
-  ): RecordedCall | null {
-    if (!isJudged(request)) return null;
-    const record: RecordedCall = {
+  ): RecordedCall<Request> {
+    const record: RecordedCall<Request> = {
       id,
       process,
       client: this.client,
@@ -217,10 +251,11 @@ export class CallRecorder implements ClientObserver {
       returnNs: -1,
       returnSequence: -1,
       request,
+      user: this.user,
       isText,
       outcome: null,
     };
-    this.history.calls.push(record);
+    calls.push(record);
     return record;
   }
 
@@ -263,6 +298,8 @@ export class CallRecorder implements ClientObserver {
       record.outcome = outcome;
     }
     this.world.facts.operations[outcome.status]++;
+    if (open.by.kind === 'script' && outcome.status === 'ok' && open.signsInAs !== null)
+      this.user = open.signsInAs;
     this.traceReturn(open, outcome);
     if (outcome.status === 'unknown' && !open.isByHand) this.newProcessFor(open.by);
   }
@@ -307,11 +344,13 @@ export class CallRecorder implements ClientObserver {
     const ns = this.world.scheduler.nowNs;
     record.responses.push({ ns, sequence: this.history.nextSequence(), response });
     this.traceWatch(record, response.header.revision, response.events.length, watchJson(response));
+    if (response.canceled) this.watches.delete(id);
   }
 
   onWatchCanceled(id: WatchId): void {
     const record = this.watches.get(id);
     if (record !== undefined) this.traceWatch(record, 0, 0, { kind: 'closed' });
+    this.watches.delete(id);
   }
 
   private traceWatch({ id }: RecordedWatch, revision: number, count: number, data: object, cause = -1): void {
@@ -439,23 +478,57 @@ function pairJson({ key, value }: PutRequest): { readonly key: string; readonly 
 
 // --- as checkers read it
 
-export function etcdHistoryOf({ calls, watches }: CallHistory): EtcdHistory {
-  return { operations: calls.map(operationOf), watches: [...watches] };
+export function etcdHistoryOf(history: CallHistory): EtcdHistory {
+  const { calls, watches } = history;
+  return { operations: calls.map(operationOf), watches: [...watches], auth: authHistoryOf(history) };
 }
 
 function operationOf(call: RecordedCall): EtcdOperation {
+  return operationWith(call, call.request, outcomeOf(call));
+}
+
+function operationWith<Input, Output>(
+  call: Omit<RecordedCall, 'request'>,
+  input: Input,
+  outcome: Operation<Input, Output>['outcome'],
+): Operation<Input, Output> {
   const isOpen = call.returnNs < 0;
   return {
     id: call.id,
     process: call.process,
     client: call.client,
-    input: call.request,
+    input,
     callNs: call.callNs,
     callSequence: call.callSequence,
     returnNs: isOpen ? null : call.returnNs,
     returnSequence: isOpen ? null : call.returnSequence,
-    outcome: outcomeOf(call),
+    outcome,
   };
+}
+
+/** What was asked about users and roles; where auth may have been on, with all that was asked about keys. */
+function authHistoryOf({ calls, authCalls }: CallHistory): AuthOperation[] {
+  const mayBeOn = authCalls.some(
+    ({ request, outcome }) => request.kind === 'auth_enable' && outcome?.status !== 'fail',
+  );
+  const all = mayBeOn
+    ? [...authCalls, ...calls.filter(({ request }) => isRequestOp(request) && !isLocalRead(request))]
+    : authCalls;
+  return all
+    .map((call) => {
+      const request = call.request as AuthInput['request'];
+      const { user } = call;
+      const who = user === null ? { user } : { user: user.name, password: user.password };
+      return operationWith(call, { ...who, request }, authOutcomeOf(call));
+    })
+    .sort((a, b) => a.callSequence - b.callSequence);
+}
+
+function authOutcomeOf({ outcome }: Pick<RecordedCall, 'outcome'>): AuthOperation['outcome'] {
+  if (outcome === null || outcome.status === 'unknown') return { status: 'unknown' };
+  if (outcome.status === 'ok') return { status: 'ok', output: outcome.response };
+  const error = outcome.error === null ? null : authRefusalOf(outcome.message);
+  return error === null ? { status: 'fail' } : { status: 'ok', output: error };
 }
 
 /** Refusals that say something about the store. */

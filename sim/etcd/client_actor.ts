@@ -2,27 +2,29 @@
  * A client of a run: the core's client on the world's clock and network, the script that drives it, and what people ask of it by hand beside the
  * script. All that it asks and hears is written down (`call_history.ts`).
  */
+import type { LeaseKeepAliveResponse } from '../../core/api/lease.ts';
 import type { ClientRequest } from '../../core/api/rpcs.ts';
 import type { WatchRequest } from '../../core/api/watch.ts';
 import { assert } from '../../core/base/assert.ts';
 import { type ByteString, fromText } from '../../core/base/bytes.ts';
-import { nodeId, type NodeId, type RequestId } from '../../core/base/ids.ts';
+import { type NodeId, nodeId, type RequestId } from '../../core/base/ids.ts';
 import {
   type CallOptions,
   type Effect,
-  etcdClient,
   type EtcdClient,
+  etcdClient,
   type KeeperId,
   type Outcome,
 } from '../../core/client/api.ts';
 import type { CallId, ClientPorts, WaitId } from '../../core/client/calls.ts';
-import { Client } from '../../core/client/client.ts';
+import { Client, type ClientOptions } from '../../core/client/client.ts';
 import { bytes, prefixRange } from '../../core/client/keys.ts';
 import { withNamespace } from '../../core/client/recipes/namespace.ts';
-import { nsPerMs } from '../../core/limits.ts';
+import { nsPerMs, nsPerSecond, watchWindow } from '../../core/limits.ts';
 import type { Random, StreamId, Token } from '../../core/ports.ts';
+import { revisionOf } from '../checkers/history/etcd_history.ts';
 import type { ClientCall } from '../faults/client.ts';
-import type { RandomStream } from '../world/random.ts';
+import { RandomStream } from '../world/random.ts';
 import {
   isSleep,
   isUntil,
@@ -32,8 +34,22 @@ import {
   type Wait,
   wakeDelayNs,
 } from '../world/script.ts';
-import { type CallHistory, CallRecorder, textAnswer, type TextAnswer, textRequests } from './call_history.ts';
-import { clientTimeoutMs } from './limits.ts';
+import {
+  anyClientRequest,
+  type AnyRequestOptions,
+  anyV2Request,
+  anyWatchRequest,
+  usualKinds,
+} from './any_request.ts';
+import {
+  type CallHistory,
+  CallRecorder,
+  type RecordedWatch,
+  type TextAnswer,
+  textAnswer,
+  textRequests,
+} from './call_history.ts';
+import { worldToken } from './process.ts';
 import type { CallResult, WorkloadClient } from './scenario.ts';
 import type { StreamEnvelope } from './streams.ts';
 import type { ResponseEnvelope, Transport } from './transport.ts';
@@ -41,6 +57,29 @@ import { Ev, type World } from './world.ts';
 
 /** A script that asks so often for what is there at once does nothing else. */
 const immediateAnswersMax = 100_000;
+
+/** Long enough for every bound of a member, short enough for a checker. */
+const hostileSizeMax = 300;
+
+/** By these an administrator may stop a cluster, or shut everybody out. */
+const adminKinds: ReadonlySet<string> = new Set([
+  'member_add',
+  'member_remove',
+  'member_update',
+  'member_promote',
+  'move_leader',
+  'alarm',
+  'auth_enable',
+]);
+
+/** Who waits for no answer of the v2 API. */
+const nobody = 0;
+
+interface ClientProcess {
+  readonly client: Client;
+  readonly recorder: CallRecorder;
+  readonly byHand: CallsByHand;
+}
 
 export class ClientActor implements ClientPorts {
   readonly clock: ClientPorts['clock'] = this;
@@ -56,9 +95,15 @@ export class ClientActor implements ClientPorts {
 
   private readonly world: World;
   private readonly transport: Transport;
-  private readonly client: Client;
-  private readonly recorder: CallRecorder;
-  private readonly byHand: CallsByHand;
+  private readonly history: CallHistory;
+  private readonly options: ClientOptions;
+  private process: ClientProcess;
+  /** Counts its processes: a timer of an earlier one is void. */
+  private life = 0;
+  /** Its process is gone, and none has come in its place. */
+  isGone = false;
+  /** The first call that is this process' own; answers to earlier ones reach nobody. */
+  private firstOperation = 0;
   private runner: ScriptRunner | null = null;
   /** Number of the script's present wait: a wake-up for an earlier one, or for a script that was stopped, is void. */
   private wait = 0;
@@ -70,6 +115,18 @@ export class ClientActor implements ClientPorts {
   private pace = 0;
   /** What has come on its streams and was not read. */
   private readonly unread: StreamEnvelope[] = [];
+  /** It reads nothing that comes back. */
+  isDeaf = false;
+  /** Calls and streams on which it asked for what nobody sane would. It reads what comes, and takes no notice. */
+  private readonly hostileCalls = new Set<WaitId>();
+  private readonly hostileStreams = new Set<StreamId>();
+  /** The last leases that it asked for there. */
+  private leases: readonly bigint[] = [1n];
+  /** The newest revision that it heard of. */
+  private revision = 1;
+  /** When each renewal was asked for, and until when leases surely last by what was answered. */
+  private readonly renewals = new Map<RequestId, number>();
+  private readonly surelyNs = new Map<bigint, number>();
   /** The script waits for a text call, and takes its answer as one. */
   private waitsForText = false;
 
@@ -84,12 +141,16 @@ export class ClientActor implements ClientPorts {
     this.transport = transport;
     this.number = number;
     this.endpoint = world.endpointOfClient(number);
-    this.recorder = new CallRecorder(world, history, number);
+    this.history = history;
     const random = world.random.fork(`client/${number}`);
     this.random = random.fork('retry');
-    const options = { endpoints: members, start: number - 1, timeoutMs: clientTimeoutMs };
-    this.client = new Client(this, options, this.recorder);
-    this.byHand = new CallsByHand(this.client, this.recorder);
+    this.options = {
+      endpoints: members,
+      start: number - 1,
+      timeoutMs: world.knob('clientTimeoutMs'),
+      watchWindow: world.knob('clientWatchWindow'),
+    };
+    this.process = this.newProcess(number);
     this.workloadClient = this.scriptClient(
       number,
       random,
@@ -97,9 +158,20 @@ export class ClientActor implements ClientPorts {
     );
   }
 
+  /** `process`: its number in the history. */
+  private newProcess(process: number): ClientProcess {
+    const recorder = new CallRecorder(this.world, this.history, this.number, process);
+    const client = new Client(this, this.options, recorder);
+    return { client, recorder, byHand: new CallsByHand(client, recorder) };
+  }
+
   /** A call is under way. */
   get busy(): boolean {
-    return this.recorder.openCalls > 0;
+    return this.process.recorder.openCalls > 0;
+  }
+
+  get openWatches(): readonly RecordedWatch[] {
+    return this.isGone ? [] : [...this.process.recorder.openWatches];
   }
 
   // --- the script
@@ -115,8 +187,8 @@ export class ClientActor implements ClientPorts {
   stop(): void {
     this.runner = null;
     this.waiting = 0;
-    this.byHand.stop();
-    this.client.stopKeepers();
+    this.process.byHand.stop();
+    this.process.client.stopKeepers();
   }
 
   wake(wait: number): void {
@@ -134,8 +206,9 @@ export class ClientActor implements ClientPorts {
         this.world.scheduler.schedule(dueNs, Ev.clientWake, this.endpoint, this.wait, 0, null);
         return;
       }
+      if (wait.kind === 'signOut') this.process.recorder.user = null;
       this.waitsForText = wait.kind === 'call';
-      const begun = this.client.begin(
+      const begun = this.process.client.begin(
         wait.kind === 'call' ? this.textRequest(wait['call'] as ClientRequest) : (wait as Effect),
       );
       if (!begun.done) {
@@ -148,13 +221,14 @@ export class ClientActor implements ClientPorts {
   }
 
   private textRequest(request: ClientRequest): Effect {
-    this.recorder.isText = true;
+    this.process.recorder.isText = true;
     return { kind: 'request', request, options: {} };
   }
 
   resume(wait: WaitId, answer: unknown): void {
     if (this.runner === null || wait !== this.waiting) {
-      this.byHand.answered(wait, answer as Outcome);
+      if (this.hostileCalls.delete(wait)) this.countHostile(answer as Outcome);
+      else this.process.byHand.answered(wait, answer as Outcome);
       return;
     }
     this.waiting = 0;
@@ -166,12 +240,84 @@ export class ClientActor implements ClientPorts {
 
   /** Whether it makes sense to ask for it now. */
   permits(call: ClientCall): boolean {
-    return this.byHand.permits(call);
+    return !this.isGone && this.process.byHand.permits(call);
   }
 
   /** Does what an intervention asks for, beside whatever the script does. `cause` is the intervention's trace row. */
   ask(call: ClientCall, cause: number): void {
-    this.byHand.ask(call, cause);
+    this.process.byHand.ask(call, cause);
+  }
+
+  // --- bad manners
+
+  setDeaf(deaf: boolean): void {
+    this.isDeaf = deaf;
+    if (this.takeEveryMs === 0) this.takeAll();
+  }
+
+  /** Nothing more comes from it. Members learn of that as they do of a machine that lost its power. */
+  vanish(): void {
+    this.isGone = true;
+    this.life++;
+    this.firstOperation = Infinity;
+    this.runner = null;
+    this.finished = true;
+    this.unread.length = 0;
+    this.hostileCalls.clear();
+    this.transport.watches.clientDown(this.endpoint);
+  }
+
+  comeBack(): void {
+    this.isGone = false;
+    this.firstOperation = this.history.nextId();
+    this.process = this.newProcess(this.history.newProcess());
+  }
+
+  sendHostile(first: number, count: number, asAdmin: boolean, cause: number): void {
+    for (let number = first; number < first + count; number++) this.sendOneHostile(number, asAdmin, cause);
+  }
+
+  /** Watches and the v2 API have ways of their own to a member. */
+  private sendOneHostile(number: number, asAdmin: boolean, cause: number): void {
+    const { revision, world } = this;
+    const random = new RandomStream(`hostile/${number}`);
+    const member = random.between(1, world.options.members);
+    const options: AnyRequestOptions = {
+      hostilePercent: 70,
+      sizeMax: hostileSizeMax,
+      revision,
+      compacted: Math.max(0, revision - 20),
+      members: Array.from({ length: world.options.members }, (_, i) => BigInt(i + 1)),
+      leases: this.leases,
+      kinds: usualKinds.filter((kind) => asAdmin || !adminKinds.has(kind)),
+    };
+    const way = random.below(10);
+    if (way === 0) {
+      const stream = this.openStream(nodeId(member), watchWindow, undefined);
+      this.hostileStreams.add(stream);
+      for (let i = random.between(1, 4); i > 0; i--)
+        this.sendStream(stream, anyWatchRequest(random, options));
+    } else if (way === 1) world.v2.sender(member, nobody, anyV2Request(random, options));
+    else {
+      this.process.recorder.byHand = { cause };
+      const request = this.withNewLease(anyClientRequest(random, options), BigInt(number));
+      const begun = this.process.client.begin({ kind: 'request', request, options: {} });
+      if (!begun.done) this.hostileCalls.add(begun.wait);
+    }
+  }
+
+  private countHostile({ status }: Outcome): void {
+    const { facts } = this.world;
+    if (status === 'ok') facts.hostileDone++;
+    else if (status === 'fail') facts.hostileRefused++;
+  }
+
+  /** A lease that ended is not granted again: the check of the store takes an id for one lease. */
+  private withNewLease(request: ClientRequest, id: bigint): ClientRequest {
+    if (request.kind !== 'lease_grant') return request;
+    const ID = request.lease_grant.TTL % 2 === 0 ? id : -id;
+    this.leases = [...this.leases.slice(-3), ID];
+    return { kind: 'lease_grant', lease_grant: { ...request.lease_grant, ID } };
   }
 
   // --- ports and inputs
@@ -181,7 +327,8 @@ export class ClientActor implements ClientPorts {
   }
 
   armTimer(token: Token, delayNs: number): void {
-    this.world.scheduler.schedule(this.nowNs() + delayNs, Ev.clientTimer, this.endpoint, token, 0, null);
+    const dueNs = this.nowNs() + delayNs;
+    this.world.scheduler.schedule(dueNs, Ev.clientTimer, this.endpoint, token, this.life, null);
   }
 
   send(
@@ -191,13 +338,20 @@ export class ClientActor implements ClientPorts {
     token: ByteString | undefined,
     call: CallId,
   ): void {
-    const { operation, invokeEvent } = this.recorder.placeOf(call);
+    const { operation, invokeEvent } = this.process.recorder.placeOf(call);
     const { endpoint: client } = this;
-    this.transport.sendRequest(invokeEvent, to, { client, call: attempt, operation, request, token });
+    if (request.kind === 'lease_keep_alive') this.renewals.set(attempt, this.nowNs());
+    const signed = token ?? this.ownToken;
+    this.transport.sendRequest(invokeEvent, to, { client, call: attempt, operation, request, token: signed });
+  }
+
+  /** Nobody knows the passwords of a directory that came from outside: there clients may do what its root may. */
+  private get ownToken(): ByteString | undefined {
+    return this.world.options.imported === undefined ? undefined : worldToken;
   }
 
   openStream(to: NodeId, window: number, token: ByteString | undefined): StreamId {
-    return this.transport.watches.open(this.endpoint, to, window, token);
+    return this.transport.watches.open(this.endpoint, to, window, token ?? this.ownToken);
   }
 
   sendStream(stream: StreamId, request: WatchRequest): void {
@@ -212,13 +366,14 @@ export class ClientActor implements ClientPorts {
     this.transport.watches.toMember(stream, { kind: 'closed', reason: 'the client closed it' });
   }
 
-  timer(token: Token): void {
-    this.client.onTimer(token);
+  timer(token: Token, life: number): void {
+    if (life === this.life) this.process.client.onTimer(token);
   }
 
   /** Something came on a watch stream; a client that reads slowly leaves it there. */
   frame(envelope: StreamEnvelope): void {
-    if (this.takeEveryMs === 0) this.take(envelope);
+    if (this.isGone) return;
+    if (this.takeEveryMs === 0 && !this.isDeaf) this.take(envelope);
     else this.unread.push(envelope);
   }
 
@@ -227,13 +382,17 @@ export class ClientActor implements ClientPorts {
     this.takeEveryMs = ms;
     this.pace++;
     if (ms > 0) this.scheduleTake();
-    else for (const envelope of this.unread.splice(0)) this.take(envelope);
+    else this.takeAll();
+  }
+
+  private takeAll(): void {
+    if (!this.isDeaf) for (const envelope of this.unread.splice(0)) this.take(envelope);
   }
 
   /** Its time to read has come, unless it reads at another pace by now. */
   takeOne(pace: number): void {
     if (pace !== this.pace) return;
-    const envelope = this.unread.shift();
+    const envelope = this.isDeaf ? undefined : this.unread.shift();
     if (envelope !== undefined) this.take(envelope);
     this.scheduleTake();
   }
@@ -244,13 +403,28 @@ export class ClientActor implements ClientPorts {
   }
 
   private take({ stream, frame }: StreamEnvelope): void {
-    if (frame.kind === 'response') this.client.onStreamResponse(stream, frame.response);
-    else if (frame.kind === 'closed') this.client.onStreamClosed(stream);
+    if (this.hostileStreams.has(stream)) this.takeStream(stream, 1);
+    else if (frame.kind === 'response') this.process.client.onStreamResponse(stream, frame.response);
+    else if (frame.kind === 'closed') this.process.client.onStreamClosed(stream);
   }
 
-  response({ call, response }: ResponseEnvelope): void {
-    if (response === null) this.client.onRefused(call);
-    else this.client.onResponse(call, response);
+  response({ call, operation, response }: ResponseEnvelope): void {
+    if (this.isDeaf || operation < this.firstOperation) return;
+    if (response !== null && response.kind !== 'error')
+      this.revision = Math.max(this.revision, revisionOf(response) ?? 0);
+    if (response === null) this.process.client.onRefused(call);
+    else this.process.client.onResponse(call, response);
+    if (response?.kind === 'lease_keep_alive') this.renewed(call, response.lease_keep_alive);
+  }
+
+  /** What a client believes of its lease must follow from what it asked, and when. */
+  private renewed(attempt: RequestId, { ID, TTL }: LeaseKeepAliveResponse): void {
+    const askedNs = this.renewals.get(attempt) ?? -Infinity;
+    this.renewals.delete(attempt);
+    const surelyNs = Math.max(this.surelyNs.get(ID) ?? -Infinity, askedNs + TTL * nsPerSecond);
+    this.surelyNs.set(ID, surelyNs);
+    const { conduct } = this.world.invariants;
+    conduct.onClaim(this.endpoint, ID, this.process.client.keptUntilNs(ID), surelyNs);
   }
 
   // --- what the script is given

@@ -7,11 +7,11 @@ import type { BugId } from '../../core/bugs.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { failpointSites } from '../../core/server/config.ts';
 import type { ClusterRequest } from '../faults/fault.ts';
-import type { Intervention, InterventionAction } from '../faults/intervention.ts';
+import type { InterventionAction } from '../faults/intervention.ts';
 import type { StoryHost } from '../faults/story.ts';
+import { EventLoop } from '../run/world.ts';
 import type { SyncCompletion, VirtualDisk } from '../world/disk/disk.ts';
 import { loadImage } from '../world/disk/image.ts';
-import { type Script, ScriptRunner, type Wait, wakeDelayNs } from '../world/script.ts';
 import { CallHistory } from './call_history.ts';
 import { ClientActor } from './client_actor.ts';
 import { Interventions } from './interventions.ts';
@@ -33,7 +33,7 @@ export interface SeenViolation extends InvariantViolation {
   readonly event: number;
 }
 
-export class Cluster implements StoryHost {
+export class Cluster extends EventLoop implements StoryHost {
   readonly world: World;
   readonly processes: readonly MemberProcess[];
   readonly clients: readonly ClientActor[];
@@ -44,12 +44,15 @@ export class Cluster implements StoryHost {
   /** What broke, but was not promised on disks as damaged as these were. */
   readonly expected: SeenViolation[] = [];
   private violationsSeen = 0;
+  /** Asked now and then whether all get on. */
+  duties: { readonly nextNs: number; look(nowNs: number): void } = {
+    nextNs: Infinity,
+    look: () => undefined,
+  };
   private readonly transport: Transport;
-  private nemesis: ScriptRunner | null = null;
-  /** How often recorded lists were voided: an intervention of an earlier list does nothing. */
-  private lists = 0;
 
   constructor(options: WorldOptions) {
+    super();
     this.world = new World(options);
     this.transport = new Transport(this.world);
     const ids = Array.from({ length: this.world.machines }, (_, i) => nodeId(i + 1));
@@ -61,7 +64,8 @@ export class Cluster implements StoryHost {
     }
     this.history = new CallHistory(options.clients);
     this.clients = Array.from(
-      { length: options.clients },
+      // A world of Node programs may have no members for them to ask.
+      { length: ids.length === 0 ? 0 : options.clients },
       (_, i) => new ClientActor(this.world, this.transport, i + 1, ids, this.history),
     );
     this.interventions = new Interventions(this.world, this.transport, this.processes, this.clients);
@@ -82,21 +86,11 @@ export class Cluster implements StoryHost {
 
   // --- the event loop
 
-  /** Runs events up to and including `untilNs`, or until `stop` says so (asked after each event). */
-  run(untilNs: number, stop: (() => boolean) | null = null): void {
-    const { scheduler, trace } = this.world;
-    while (scheduler.nextNs <= untilNs) {
-      scheduler.next();
-      trace.nowNs = scheduler.nowNs;
-      this.dispatch();
-      const { violations, expected } = this.world.invariants;
-      if (violations.length + expected.length > this.violationsSeen) this.noteViolations();
-      if (stop !== null && stop()) return;
-    }
-    if (stop === null && untilNs !== Infinity) {
-      scheduler.nowNs = untilNs;
-      trace.nowNs = untilNs;
-    }
+  protected look(): void {
+    const { nowNs } = this.world.scheduler;
+    if (nowNs >= this.duties.nextNs) this.duties.look(nowNs);
+    const { violations, expected } = this.world.invariants;
+    if (violations.length + expected.length > this.violationsSeen) this.noteViolations();
   }
 
   /** Gives new violations their place and time on the timeline. */
@@ -115,7 +109,7 @@ export class Cluster implements StoryHost {
     this.violationsSeen = invariants.violations.length + invariants.expected.length;
   }
 
-  private dispatch(): void {
+  dispatch(): void {
     const { scheduler } = this.world;
     const { kind, target, a, b, payload } = scheduler;
     switch (kind) {
@@ -123,7 +117,7 @@ export class Cluster implements StoryHost {
       case Ev.messageCopy:
         this.deliver(kind, target, a, b, payload);
         return;
-      case Ev.memberTimer: {
+      case Ev.machineTimer: {
         const process = this.process(target);
         if (!process.defer(kind, a, b, payload)) process.timer(a, b);
         return;
@@ -143,7 +137,7 @@ export class Cluster implements StoryHost {
         this.deliverResponse(target, a, b, payload as ResponseEnvelope);
         return;
       case Ev.clientTimer:
-        this.client(target).timer(a);
+        this.client(target).timer(a, b);
         return;
       case Ev.clientWake:
         this.client(target).wake(a);
@@ -160,7 +154,7 @@ export class Cluster implements StoryHost {
     if (kind === Ev.boot) {
       if (!this.interventions.copies.postponesStart(target, b)) this.process(target).boot(b);
     } else if (kind === Ev.intervention) this.playIntervention(a, payload as InterventionAction);
-    else if (kind === Ev.nemesisWake) this.wakeNemesis();
+    else if (kind === Ev.nemesisWake) this.wakeNemesis(a);
     else if (kind === Ev.snapshot) this.deliverSnapshot(target, a, b, payload as SnapshotEnvelope);
     else if (kind === Ev.peerCall) this.deliverPeerCall(target, a, payload as PeerCallEnvelope);
     else if (kind === Ev.peerAnswer) this.deliverPeerAnswer(target, a, b, payload as PeerAnswerEnvelope);
@@ -281,42 +275,6 @@ export class Cluster implements StoryHost {
     return null;
   }
 
-  // --- the nemesis
-
-  /** It begins with the first event, as a recorded list does: what either does at once comes after the clients have begun. */
-  startNemesis(script: Script): void {
-    this.nemesis = new ScriptRunner(script);
-    const { scheduler } = this.world;
-    scheduler.scheduleIntervention(scheduler.nowNs, Ev.nemesisWake, 0, null);
-  }
-
-  /** Ends the script, and voids what is left of recorded lists. */
-  stopNemesis(): void {
-    this.nemesis = null;
-    this.lists++;
-  }
-
-  private playIntervention(list: number, action: InterventionAction): void {
-    if (list === this.lists) this.intervene(action);
-  }
-
-  private wakeNemesis(): void {
-    if (this.nemesis !== null) this.waitFor(this.nemesis.wake(this.world.scheduler.nowNs));
-  }
-
-  private waitFor(wait: Wait | null): void {
-    if (wait === null) return;
-    const { scheduler } = this.world;
-    scheduler.scheduleIntervention(scheduler.nowNs + wakeDelayNs(wait), Ev.nemesisWake, 0, null);
-  }
-
-  /** Plays a recorded list instead of a nemesis. */
-  scheduleInterventions(list: readonly Intervention[]): void {
-    for (const { atNs, ...action } of list) {
-      this.world.scheduler.scheduleIntervention(atNs, Ev.intervention, this.lists, action);
-    }
-  }
-
   // --- what a story sees and does (StoryHost)
 
   intervene(action: InterventionAction): boolean {
@@ -328,7 +286,8 @@ export class Cluster implements StoryHost {
   }
 
   get members(): readonly number[] {
-    return this.world.roster.members;
+    // A client may add one at an address where no machine is.
+    return this.world.roster.members.filter((member) => member <= this.processes.length);
   }
 
   get spares(): readonly number[] {

@@ -50,7 +50,8 @@ export class Copies {
     this.world = world;
     this.processes = processes;
     this.owners = [0, ...processes.map(({ number }) => number)];
-    this.atlas = new Atlas(world.roster.voters, 'recoverable');
+    // A world of Node programs may have no members: then nobody asks it.
+    this.atlas = new Atlas(processes.length === 0 ? [1] : world.roster.voters, 'recoverable');
     world.roster.onChange = (voters) => this.atlas.setVoters(voters);
   }
 

@@ -4,11 +4,14 @@
  */
 import { nsPerMs } from '../../core/limits.ts';
 import type { Member } from '../../core/server/member.ts';
+import { firstKeyOf, inRange, startRevisionOf } from '../checkers/history/etcd_history.ts';
 import type { Intervention } from '../faults/intervention.ts';
 import { finalKey } from '../run/run.ts';
 import type { Script } from '../world/script.ts';
+import type { RecordedWatch } from './call_history.ts';
 import type { Cluster } from './cluster.ts';
-import { brokenTimeoutMs, clientTimeoutMs, convergenceTimeoutMs, livenessTimeoutMs } from './limits.ts';
+import { unreadableIn } from './conduct.ts';
+import { brokenTimeoutMs, convergenceTimeoutMs, livenessTimeoutMs } from './limits.ts';
 import { whoWaits } from './liveness.ts';
 import type { WorkloadClient } from './scenario.ts';
 
@@ -46,7 +49,6 @@ export function finale(cluster: Cluster, windDownMs = 0): Finale {
   heal(cluster);
   const healedNs = cluster.world.scheduler.nowNs;
   const woundDown = windDownMs > 0 && windDown(cluster, windDownMs);
-  const { scheduler } = cluster.world;
   untilAnswered(cluster);
   const { stalled, waiting } = quorumStall ?? probe(cluster);
   const { copies } = cluster.interventions;
@@ -55,9 +57,10 @@ export function finale(cluster: Cluster, windDownMs = 0): Finale {
     return { judged: false, stalled: null, waiting, diverged: null, lost: lost(), healedNs, woundDown };
   }
   const difference = (): string | null => cluster.disagreement(lost()) ?? laggingWatchers(cluster);
-  const agreed = (): boolean => difference() === null;
-  if (!agreed()) cluster.run(scheduler.nowNs + convergenceTimeoutMs * nsPerMs, agreed);
-  const diverged = difference() ?? differentHashes(cluster);
+  whileWatchersCatchUp(cluster, (untilNs) => {
+    if (difference() !== null) cluster.run(untilNs, () => difference() === null);
+  });
+  const diverged = difference() ?? differentHashes(cluster) ?? silentWatch(cluster);
   const why = stalled === null && diverged !== null ? whoWaits(cluster) : waiting;
   return { judged: true, stalled, waiting: why, diverged, lost: lost(), healedNs, woundDown };
 }
@@ -76,7 +79,7 @@ function windDown(cluster: Cluster, windDownMs: number): boolean {
 function untilAnswered(cluster: Cluster): void {
   const busy = (): boolean => cluster.clients.some((client) => client.busy);
   const { nowNs } = cluster.world.scheduler;
-  if (busy()) cluster.run(nowNs + 2 * clientTimeoutMs * nsPerMs, () => !busy());
+  if (busy()) cluster.run(nowNs + 2 * cluster.world.knob('clientTimeoutMs') * nsPerMs, () => !busy());
 }
 
 interface Progress {
@@ -112,7 +115,7 @@ function quorumAlone(cluster: Cluster, scriptsGoOn: boolean): Progress | null {
 function askForRead(cluster: Cluster, quorum: readonly number[], when: string): Progress | null {
   const { admin, scheduler } = cluster.world;
   const calls: number[] = [];
-  const answered = (): boolean => calls.some((call) => admin.readWasAnswered(call));
+  const answered = (): boolean => calls.some((call) => admin.answer(call) === 'ok');
   for (let passedMs = 0; passedMs < livenessTimeoutMs; passedMs += readEveryMs) {
     calls.push(...quorum.map((member) => cluster.interventions.askForRead(member, finalKey)));
     cluster.run(scheduler.nowNs + readEveryMs * nsPerMs, answered);
@@ -238,6 +241,7 @@ function isWell({ world, processes, members }: Cluster): boolean {
 }
 
 function changesMembers(intervention: Intervention): boolean {
+  if (intervention.kind === 'hostile') return intervention.asAdmin === true;
   return intervention.kind === 'admin' && intervention.request !== 'moveLeader';
 }
 
@@ -263,6 +267,60 @@ export function laggingWatchers(cluster: Cluster): string | null {
   return null;
 }
 
+/** Waits for the time of convergence, and again as long as watchers come nearer: some runs let them catch up by one revision a second. */
+function whileWatchersCatchUp(cluster: Cluster, wait: (untilNs: number) => void): void {
+  for (let before = Infinity; ;) {
+    wait(cluster.world.scheduler.nowNs + convergenceTimeoutMs * nsPerMs);
+    let behind = 0;
+    for (const { member } of up(cluster)) {
+      for (const { state, minRevision } of member.state?.watches.watchers() ?? [])
+        if (state !== 'synced') behind += Math.max(1, (member.store?.currentRevision ?? 0) + 2 - minRevision);
+    }
+    if (behind === 0 || behind >= before) return;
+    before = behind;
+  }
+}
+
+/** How often it is looked again whether a watch has heard of everything. */
+const watchLookMs = 100;
+
+/** Null if in time every open watch hears of the last change in its range, else which one does not (etcd: Watch API, reliable). */
+function silentWatch(cluster: Cluster): string | null {
+  const { scheduler } = cluster.world;
+  const silent = (): RecordedWatch | undefined =>
+    cluster.clients.flatMap(({ openWatches }) => openWatches).find((watch) => owedTo(cluster, watch) > 0);
+  whileWatchersCatchUp(cluster, (untilNs) => {
+    while (scheduler.nowNs < untilNs && silent() !== undefined)
+      cluster.run(scheduler.nowNs + watchLookMs * nsPerMs);
+  });
+  const watch = silent();
+  if (watch === undefined) return null;
+  return `watch ${watch.id} of ${watch.client} fell silent: it never heard of revision ${owedTo(cluster, watch)}`;
+}
+
+/** The last revision with a change that the watch is to hear of, if it has not; else 0. */
+function owedTo(cluster: Cluster, { request, responses }: RecordedWatch): number {
+  const store = up(cluster)[0]?.member.store;
+  const created = responses[0]?.response;
+  if (store === null || store === undefined || created === undefined) return 0;
+  const start = startRevisionOf(request);
+  const heard = responses.slice(1).reduce(
+    (most, { response: { events, header } }) => {
+      return Math.max(most, events?.at(-1)?.kv.mod_revision ?? header.revision);
+    },
+    start === 0 ? created.header.revision : start - 1,
+  );
+  const from = firstKeyOf(request);
+  const { range_end, filters = [] } = request;
+  let owed = 0;
+  store.visitChanges(Math.max(heard + 1, store.compactRevision, 1), store.currentRevision + 1, (change) => {
+    const isWanted = !filters.includes(change.tombstone ? 'NODELETE' : 'NOPUT');
+    if (isWanted && inRange(change.kv.key, from, range_end)) owed = change.revision.main;
+    return true;
+  });
+  return owed;
+}
+
 /**
  * Null if members that have all applied the same give the same HashKV, and none has lost something readable to a compaction; else what is
  * wrong. It reads what is stored, byte by byte, where the digest of the state only follows what was applied.
@@ -276,6 +334,9 @@ export function differentHashes(cluster: Cluster): string | null {
     if (store === null) continue;
     const planned = upkeep.plannedRevisions(number).map((revision) => store.hashKv(revision));
     upkeep.onCompaction(number, true, [...planned, store.hashKv()]);
+    const revision = store.finishedCompactRevision;
+    if (member.state !== null)
+      invariants.conduct.onCompacted(number, revision, unreadableIn(member.state.backend, revision));
   }
   return invariants.violations[known]?.sentence ?? null;
 }

@@ -8,6 +8,7 @@ import type { EtcdHistory } from '../checkers/history/etcd_history.ts';
 import type { Operation } from '../checkers/history/operation.ts';
 import type { LinearizabilityReport } from '../checkers/linearizability/check.ts';
 import { checkLinearizability } from '../checkers/linearizability/keys.ts';
+import { milliseconds } from '../checkers/linearizability/report.ts';
 import type { CheckResult, Violation } from '../trace/run_info.ts';
 import { etcdHistoryOf, registersOf } from './call_history.ts';
 import type { Cluster } from './cluster.ts';
@@ -70,11 +71,27 @@ function promised(
 
 // --- the whole store
 
+/** Attempts to fill revisions that nobody said they made; a thousand take some 50 ms. */
+const storeStepsMax = 60_000;
+/** So often the history is halved. */
+const halvingsMax = 6;
+
+/**
+ * Where hundreds of calls have no answer there may be too many orders to find one. Then what was seen in the first half of the time is judged, and so
+ * on: what holds to the end holds at any time before.
+ */
 function judgeStore(history: EtcdHistory): Found {
-  const { checks, violations } = checkEtcd(history, { stepsMax: searchStepsMax });
+  let endNs = Math.max(0, ...history.operations.slice(-1).map(({ callNs }) => callNs));
+  let judged = checkEtcd(history, { stepsMax: storeStepsMax });
+  let part = '';
+  for (let halvings = 0; judged.store === 'unknown' && halvings < halvingsMax; halvings++) {
+    endNs = Math.floor(endNs / 2);
+    part = `; only what was seen until ${milliseconds(endNs)}`;
+    judged = checkEtcd(historyUntil(history, endNs), { stepsMax: storeStepsMax });
+  }
   return {
-    checks,
-    violations: violations.map(({ check, atNs, sentence, lines, operations }) => {
+    checks: judged.checks.map((check) => ({ ...check, detail: `${check.detail}${part}` })),
+    violations: judged.violations.map(({ check, atNs, sentence, lines, operations }) => {
       return { check, atNs, sentence, lines, operations, events: [] };
     }),
   };
@@ -82,9 +99,10 @@ function judgeStore(history: EtcdHistory): Found {
 
 // --- what was known at some time: later answers had not come
 
-function historyUntil({ operations, watches, ...more }: EtcdHistory, ns: number): EtcdHistory {
+function historyUntil({ operations, watches, auth = [], ...more }: EtcdHistory, ns: number): EtcdHistory {
   return {
     ...more,
+    auth: until(auth, ns),
     operations: until(operations, ns),
     watches: watches
       .filter(({ callNs }) => callNs < ns)

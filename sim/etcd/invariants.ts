@@ -20,6 +20,7 @@ import {
   watchControlSlots,
 } from '../../core/limits.ts';
 import type { Guarantee } from '../checkers/linearizability/report.ts';
+import { Conduct, conductGuarantees } from './conduct.ts';
 import {
   Ballots,
   DurableLogs,
@@ -85,6 +86,7 @@ export const invariantGuarantees = {
   ...quorumGuarantees,
   ...upkeepGuarantees,
   ...standingGuarantees,
+  ...conductGuarantees,
   noPanic: {
     name: 'no member panics',
     guarantee: 'No member ever finds itself in a state that its own assertions rule out (etcd: no panic).',
@@ -94,7 +96,11 @@ export const invariantGuarantees = {
 export type InvariantName = keyof typeof invariantGuarantees;
 
 /** When one of these breaks nothing is lost yet: a run goes on to its end, so that it can be seen what comes of it. */
-export const latentInvariants: ReadonlySet<InvariantName> = new Set(['quorumDurable', 'boundedQueues']);
+export const latentInvariants: ReadonlySet<InvariantName> = new Set([
+  'quorumDurable',
+  'boundedQueues',
+  ...(Object.keys(conductGuarantees) as (keyof typeof conductGuarantees)[]),
+]);
 
 export interface InvariantViolation {
   readonly invariant: InvariantName;
@@ -152,6 +158,8 @@ export class Invariants {
   readonly upkeep: Upkeep;
   /** Whether the members stand, and know who they are. */
   readonly standing: Standing;
+  /** What must not happen too early. */
+  readonly conduct: Conduct;
 
   private readonly leaderOfTerm = new Map<number, number>();
   private readonly entriesByIndex: Map<number, EntryFact>[] = [];
@@ -176,6 +184,7 @@ export class Invariants {
     this.ballots = new Ballots(nameOf, tell, this.looked);
     this.upkeep = new Upkeep(members, nameOf, tell, this.looked);
     this.standing = new Standing(nameOf, tell, this.looked);
+    this.conduct = new Conduct(nameOf, tell, this.looked);
     this.promises = Array.from({ length: members + 1 }, () => ({
       term: 0,
       vote: 0,
@@ -185,7 +194,7 @@ export class Invariants {
     }));
   }
 
-  private violate(invariant: InvariantName, sentence: string, members: readonly number[]): void {
+  violate(invariant: InvariantName, sentence: string, members: readonly number[]): void {
     const violation = { invariant, sentence, members };
     const expected = this.expects(violation);
     const count = ++(expected ? this.brokenAsExpected : this.broken)[invariant];

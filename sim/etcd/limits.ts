@@ -8,9 +8,6 @@ export const streamTimeoutNs = 2000 * nsPerMs;
 /** A member that sends a snapshot and hears nothing gives it up after this. */
 export const snapshotTimeoutNs = 1000 * nsPerMs;
 
-/** A crashed process that is started again needs this long before it reads its disk. */
-export const bootDelayNs = 20 * nsPerMs;
-
 /** A client gives up on an answer after this; its outcome is then unknown. */
 export const clientTimeoutMs = 1500;
 

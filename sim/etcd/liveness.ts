@@ -3,10 +3,16 @@
  * waits. It is told from how the world is, not from what members believe of each other.
  *
  *     n1 leads term 3, entry 9 needs 2 of 3 and is on n1: n2 is down: it lost power; n3 can not answer: the link from n1 to n3 is cut
+ *
+ * And what must happen in time during a run. A duty is asked for only while nothing stands in the way, and its time begins anew whenever something
+ * does, or as soon as there is progress:
+ *
+ *     0 s  n2 is behind n1     1 s  n2's disk stands still     3 s  it goes on     13 s  n2 is where it was: broken (10 s)
  */
 import { nsPerMs } from '../../core/limits.ts';
+import { MessageType } from '../../core/raft/message.ts';
 import { argument, Kind } from '../trace/kinds.ts';
-import { defaultDiskLatency } from '../world/disk/faults.ts';
+import { defaultDiskLatency, faultSettings } from '../world/disk/faults.ts';
 import type { Cluster } from './cluster.ts';
 import type { MemberProcess } from './process.ts';
 
@@ -24,8 +30,8 @@ class Waiting {
   constructor(cluster: Cluster) {
     const { network, roster } = cluster.world;
     this.cluster = cluster;
-    this.voters = roster.voters;
-    this.majority = Math.floor(this.voters.length / 2) + 1;
+    this.voters = roster.voters.filter((voter) => cluster.members.includes(voter));
+    this.majority = Math.floor(roster.voters.length / 2) + 1;
     this.disturbed = new Set(network.disturbed().map(([from, to]) => linkName(from, to)));
   }
 
@@ -208,4 +214,183 @@ function linkName(from: number, to: number): string {
 
 function names(members: readonly number[]): string {
   return members.length === 0 ? 'nobody' : members.map((member) => `n${member}`).join(', ');
+}
+
+// --- what must happen in time
+
+/** What somebody owes as long as the words stay the same. */
+interface Duty {
+  readonly withinMs: number;
+  /** Who owes it now, though nothing stands in the way: what is wrong, in words that change with any progress. */
+  readonly owed: (trouble: Trouble) => readonly string[];
+}
+
+const lookEveryNs = 100 * nsPerMs;
+/** Whoever syncs more slowly than this on average is excused. */
+const slowSyncNs = 10 * nsPerMs;
+
+const duties: readonly Duty[] = [
+  {
+    withinMs: 3500,
+    owed: (trouble) =>
+      trouble.leaders
+        .filter((leader) => trouble.isDeafened(leader))
+        .map(({ number, member }) => `n${number} leads term ${member?.term}, and hears no quorum`),
+  },
+  {
+    withinMs: 3500,
+    owed: (trouble) =>
+      trouble.leaders.flatMap(({ number, member }) => {
+        const to = member?.transferee ?? 0;
+        return to === 0 ? [] : [`n${number} hands over to n${to}, and takes no writes meanwhile`];
+      }),
+  },
+  {
+    withinMs: 10_000,
+    owed: (trouble) =>
+      trouble.somebodyLeads || !trouble.hasQuorum ? [] : ['nobody leads, and a quorum is well'],
+  },
+  {
+    withinMs: 10_000,
+    owed: (trouble) =>
+      trouble.well.flatMap(({ number, member }) => {
+        const { appliedIndex = 0, commitIndex = 0 } = member ?? {};
+        return appliedIndex >= commitIndex
+          ? []
+          : [`n${number} has applied ${appliedIndex} entries, and more are committed`];
+      }),
+  },
+  {
+    // In small steps with long pauses, as some runs draw them.
+    withinMs: 30_000,
+    owed: (trouble) =>
+      trouble.well.flatMap(({ number, member }) => {
+        const store = member?.store;
+        if (store?.compacting !== true) return [];
+        return [`n${number} has not ended the compaction at revision ${store.compactRevision}`];
+      }),
+  },
+  {
+    withinMs: 10_000,
+    owed: (trouble) =>
+      trouble.followed.map(
+        ({ number, member }) =>
+          `n${number} knows ${member?.commitIndex} entries to be committed, and its leader knows more`,
+      ),
+  },
+];
+
+export class Duties {
+  /** When to look next. */
+  nextNs = lookEveryNs;
+  private readonly cluster: Cluster;
+  private sinceNs = new Map<string, number>();
+
+  constructor(cluster: Cluster) {
+    this.cluster = cluster;
+  }
+
+  look(nowNs: number): void {
+    this.nextNs = nowNs + lookEveryNs;
+    const { invariants } = this.cluster.world;
+    invariants.looked.duties++;
+    const trouble = new Trouble(this.cluster);
+    const before = this.sinceNs;
+    this.sinceNs = new Map();
+    for (const { withinMs, owed } of duties) {
+      for (const words of owed(trouble)) {
+        const since = before.get(words) ?? nowNs;
+        this.sinceNs.set(words, since);
+        if (nowNs - since < withinMs * nsPerMs) continue;
+        this.sinceNs.set(words, Infinity);
+        invariants.violate('duties', `for ${withinMs / 1000} s ${words}`, []);
+      }
+    }
+  }
+}
+
+/** What stands in somebody's way now. Whoever is not known to be well is excused. */
+class Trouble {
+  readonly leaders: readonly MemberProcess[];
+  /** Members that run, on a usual disk and a right clock. */
+  readonly well: readonly MemberProcess[];
+  private readonly cluster: Cluster;
+  private readonly voters: readonly number[];
+
+  constructor(cluster: Cluster) {
+    this.cluster = cluster;
+    this.voters = cluster.world.roster.voters;
+    this.leaders = cluster.processes.filter(
+      ({ member, paused, clock }) => member?.role === 'leader' && !paused && clock.isTrue,
+    );
+    const { members } = cluster;
+    this.well = cluster.processes.filter(({ number, serves, clock, disk }) => {
+      const { syncMinNs, syncMeanNs } = disk.latency;
+      const isFast = syncMinNs + syncMeanNs <= slowSyncNs && !disk.stalled;
+      const isGood = isFast && Object.keys(faultSettings(disk.faults)).length === 0;
+      return serves && clock.isTrue && isGood && members.includes(number);
+    });
+  }
+
+  get somebodyLeads(): boolean {
+    return this.cluster.processes.some(({ member }) => member?.role === 'leader');
+  }
+
+  private process(member: number): MemberProcess | undefined {
+    return this.cluster.processes[member - 1];
+  }
+
+  /** No quorum's answers can reach it. It may still take old ones that are repeated for new. */
+  isDeafened({ number, member, answeredNs }: MemberProcess): boolean {
+    const { network, scheduler } = this.cluster.world;
+    if (scheduler.nowNs - answeredNs <= 2 * lookEveryNs) return false;
+    const config = member?.configuration ?? null;
+    if (config === null || config.outgoing.length > 0) return false;
+    const heard = config.voters.filter((voter) => {
+      const other = this.process(voter);
+      if (voter === number || other === undefined) return voter === number;
+      const mayAnswer = [MessageType.appResp, MessageType.heartbeatResp].some((type) =>
+        network.isOpen(voter, number, type),
+      );
+      return other.isUp && !other.paused && mayAnswer;
+    });
+    return heard.length * 2 <= config.voters.length;
+  }
+
+  /** Links are as on a good network. */
+  private get isNetworkWell(): boolean {
+    const { world, interventions } = this.cluster;
+    const { network, scheduler } = world;
+    return (
+      network.hasParameters(interventions.usualLinks) &&
+      !network.hasOwnSettings() &&
+      !network.isClogged(scheduler.nowNs)
+    );
+  }
+
+  private reach(one: number, other: number): boolean {
+    const { network } = this.cluster.world;
+    return !network.isDisturbed(one, other) && !network.isDisturbed(other, one);
+  }
+
+  /** A quorum of voters is well, and each of them reaches every member that runs. */
+  get hasQuorum(): boolean {
+    if (!this.isNetworkWell) return false;
+    const running = this.cluster.processes.filter(({ isUp }) => isUp);
+    const well = this.well.filter(
+      ({ number }) =>
+        this.voters.includes(number) && running.every((other) => this.reach(number, other.number)),
+    );
+    return well.length * 2 > this.voters.length;
+  }
+
+  /** Members that reach their leader, both well, and are behind it. */
+  get followed(): readonly MemberProcess[] {
+    if (!this.isNetworkWell) return [];
+    return this.well.filter(({ number, member }) => {
+      const leader = this.leaders.find((each) => each.number === member?.leader);
+      if (leader === undefined || member === null || !this.well.includes(leader)) return false;
+      return this.reach(number, leader.number) && member.commitIndex < (leader.member?.commitIndex ?? 0);
+    });
+  }
 }

@@ -3,7 +3,7 @@
  * was seen before. Changes go into the trace, and everything to the invariants.
  */
 import { crc32c } from '../../core/base/bytes.ts';
-import type { Entry } from '../../core/raft/entry.ts';
+import { type Entry, EntryType, SharedByEntry } from '../../core/raft/entry.ts';
 import type { Configuration } from '../../core/raft/membership.ts';
 import type { Member } from '../../core/server/member.ts';
 import {
@@ -13,11 +13,15 @@ import {
   type RecoveryFacts,
 } from '../../core/server/observer.ts';
 import { Kind, type RoleName, roleNames } from '../trace/kinds.ts';
+import { unreadableIn } from './conduct.ts';
 import { inSnapshot } from './invariants.ts';
 import type { KnownMember } from './quorums.ts';
 import type { World } from './world.ts';
 
 const { append: kindAppend, apply: kindApply, commit: kindCommit, role: kindRole, vote: kindVote } = Kind;
+
+/** Every member appends and applies it. */
+const entryHashes = new SharedByEntry(({ type, data }) => crc32c(type, data));
 
 /** The process that is watched. */
 export interface WatchedProcess {
@@ -32,6 +36,12 @@ export interface WatchedProcess {
   };
   /** Trace row of the input that is handled now. */
   readonly cause: number;
+  readonly clock: { readonly isTrue: boolean };
+  /** When its leader last said something to it. */
+  readonly heardNs: number;
+  /** The input that is handled now asks for a vote because the leader wants it so. */
+  readonly isHandedOver: boolean;
+  readonly logBytes: number;
   appliedRevision: number;
 }
 
@@ -56,33 +66,36 @@ export class Observation implements MemberObserver {
   private acknowledgedTerm = 0;
   /** At its start the page cache held what the platter did not. */
   private readonly beganUnsynced: boolean;
+  private readonly logBytesAtStart: number;
   private knowsCompactions = false;
   private compactRevision = -1;
+  private alarms = 0;
   private finishedCompactRevision = -1;
 
   constructor(world: World, process: WatchedProcess) {
     this.world = world;
     this.process = process;
     this.beganUnsynced = process.disk.hasUnsynced();
-  }
-
-  private hashOf(entry: Entry): number {
-    return crc32c(entry.type, entry.data);
+    this.logBytesAtStart = process.logBytes;
   }
 
   onAppend(entries: readonly Entry[], previousTerm: number): void {
     const { world, process } = this;
     const first = entries[0];
     if (first === undefined) return;
+    let hasChange = false;
     let before = previousTerm;
     let bytes = 0;
     for (const entry of entries) {
-      world.invariants.onAppend(process.number, entry.index, entry.term, before, this.hashOf(entry));
+      world.invariants.onAppend(process.number, entry.index, entry.term, before, entryHashes.of(entry));
       world.invariants.logs.onAppend(process.number, entry.index, entry.term);
       before = entry.term;
       bytes += entry.data.length;
+      hasChange ||= entry.type !== EntryType.normal;
     }
     world.invariants.logs.onAppended(process.number);
+    // At its first start a member adds the first ones itself.
+    if (hasChange && first.index > world.options.members) world.onMoment('change', process.number);
     if (first.index <= this.appendedIndex)
       world.facts.truncatedEntries += this.appendedIndex - first.index + 1;
     this.appendedIndex = first.index + entries.length - 1;
@@ -91,8 +104,18 @@ export class Observation implements MemberObserver {
 
   onApply(entry: Entry, revision: number, digest: number): void {
     const { world, process } = this;
-    world.invariants.onApply(process.number, entry.index, this.hashOf(entry), digest);
+    world.invariants.onApply(process.number, entry.index, entryHashes.of(entry), digest);
+    if (process.disk.faultsHit === 0)
+      world.invariants.conduct.onApply(
+        process.number,
+        entry.index,
+        world.invariants.logs.holds(process.number, entry.index, entry.term),
+      );
     process.appliedRevision = revision;
+    if (entry.type !== EntryType.normal) world.invariants.conduct.changes.add(entry.index);
+    const alarms = process.member?.state?.alarms.count ?? 0;
+    if (alarms !== this.alarms) world.onMoment('alarm', process.number);
+    this.alarms = alarms;
     world.trace.add(kindApply, process.number, process.cause, entry.index, revision);
   }
 
@@ -106,6 +129,7 @@ export class Observation implements MemberObserver {
     const { world, process } = this;
     world.facts.snapshotsSaved++;
     world.trace.add(Kind.snapshotSaved, process.number, process.cause, index, term);
+    world.onMoment('snapshotSaved', process.number);
   }
 
   onSnapshotInstalled(index: number, term: number, revision: number, digest: number): void {
@@ -119,6 +143,7 @@ export class Observation implements MemberObserver {
     world.invariants.upkeep.onRestored(process.number, index);
     this.knowsCompactions = false;
     world.trace.add(Kind.snapshotInstalled, process.number, process.cause, index, term, revision);
+    world.onMoment('snapshotInstalled', process.number);
     world.v2Watches.storeReplaced(process.number, process.member?.state?.v2.currentIndex ?? 0);
   }
 
@@ -140,7 +165,7 @@ export class Observation implements MemberObserver {
     const { number, member } = process;
     let before = facts.snapshotTerm;
     for (const entry of entries) {
-      world.invariants.matchLogs(number, entry.index, entry.term, before, this.hashOf(entry));
+      world.invariants.matchLogs(number, entry.index, entry.term, before, entryHashes.of(entry));
       before = entry.term;
     }
     world.invariants.onRecoveredState(
@@ -156,6 +181,8 @@ export class Observation implements MemberObserver {
     const { standing } = world.invariants;
     standing.onStarted();
     if (facts.members.length > 0) standing.onMembers(number, facts.snapshotIndex, facts.members, false);
+    if (facts.cutBytes > 0 && process.disk.faultsHit === 0)
+      world.invariants.conduct.onRepaired(number, facts.cutBytes, this.logBytesAtStart - process.logBytes);
     world.facts.repairedBytes += facts.cutBytes;
     if (facts.backendReplaced) world.facts.snapshotsFoundAtBoot++;
     const { trace } = world;
@@ -164,6 +191,7 @@ export class Observation implements MemberObserver {
     trace.argument(facts.commitIndex);
     trace.argument(facts.cutBytes);
     trace.argument(facts.snapshotIndex);
+    world.onMoment('start', process.number);
   }
 
   onFailed(reason: string): void {
@@ -191,8 +219,14 @@ export class Observation implements MemberObserver {
     const member = process.member;
     if (member === null) return;
     const { role, term, leader, vote, commitIndex } = member;
-    if (vote !== seen.vote && vote !== 0)
+    if (vote !== seen.vote && vote !== 0) {
       world.trace.add(kindVote, process.number, process.cause, term, vote);
+      world.onMoment(term === seen.term ? 'lateVote' : 'vote', process.number);
+      if (vote !== process.number && !process.isHandedOver && process.clock.isTrue) {
+        const heardNs = seen.leader === 0 ? Infinity : world.scheduler.nowNs - process.heardNs;
+        world.invariants.conduct.onVote(process.number, term, vote, heardNs);
+      }
+    }
     seen.vote = vote;
     const isLeading = role === 'leader' && seen.role === 'leader' && seen.term === term;
     const before = this.configuration;
@@ -233,7 +267,8 @@ export class Observation implements MemberObserver {
   }
 
   /** What can be read must not change by what is removed: hashed when it is planned, and again when it is done. */
-  private compacted({ store }: Member, isPlanned: boolean): void {
+  private compacted(member: Member, isPlanned: boolean): void {
+    const { store } = member;
     const { upkeep } = this.world.invariants;
     const { number } = this.process;
     if (store === null) return;
@@ -242,6 +277,18 @@ export class Observation implements MemberObserver {
       : upkeep.plannedRevisions(number);
     const hashes = revisions.map((revision) => store.hashKv(revision));
     upkeep.onCompaction(number, !isPlanned, hashes);
+    const { state } = member;
+    if (isPlanned || state === null) return;
+    const left = unreadableIn(state.backend, store.finishedCompactRevision);
+    this.world.invariants.conduct.onCompacted(number, store.finishedCompactRevision, left);
+  }
+
+  private campaigns({ appliedIndex, commitIndex }: Member, term: number): void {
+    const unapplied =
+      [...this.world.invariants.conduct.changes].find(
+        (index) => index > appliedIndex && index <= commitIndex,
+      ) ?? 0;
+    this.world.invariants.conduct.onCampaign(this.process.number, term, unapplied);
   }
 
   private roleChanged(
@@ -253,11 +300,14 @@ export class Observation implements MemberObserver {
   ): void {
     const { seen, process, world, configuration } = this;
     world.trace.add(kindRole, process.number, process.cause, roleNames.indexOf(role), term, leader);
+    if (role !== seen.role && (role === 'candidate' || role === 'preCandidate')) this.campaigns(member, term);
     const stands = role === 'candidate' || role === 'leader';
     if (stands) world.facts.stoodForElection(process.number, term);
     if (seen.role === 'leader' && role !== 'leader') world.facts.stepDowns++;
     if (role === 'leader' && (seen.role !== 'leader' || seen.term !== term)) {
       world.facts.becameLeader(term);
+      world.invariants.conduct.onLeader(process.number, term, world.scheduler.nowNs);
+      world.onMoment('lead', process.number);
       world.invariants.onLeader(process.number, term, (index) => member.termAt(index));
       if (configuration !== null)
         world.invariants.ballots.onLeader(process.number, term, before ?? configuration, configuration);

@@ -11,77 +11,76 @@
 import type { ClientResponse } from '../../core/api/rpcs.ts';
 import type { WatchResponse } from '../../core/api/watch.ts';
 import { AssertionError } from '../../core/base/assert.ts';
-import { crc32c, fromText, toBytes } from '../../core/base/bytes.ts';
-import { nodeId, type NodeId, NodeIdTable, requestId, type RequestId } from '../../core/base/ids.ts';
+import { type ByteString, crc32c, fromText, toBytes } from '../../core/base/bytes.ts';
+import { type NodeId, nodeId, NodeIdTable, type RequestId, requestId } from '../../core/base/ids.ts';
 import { type BugId, type BugSwitches, isBugId } from '../../core/bugs.ts';
-import type { Clock, DiskErrorCode, Log, LogLevel, Random, Token } from '../../core/ports.ts';
+import {
+  type DiskErrorCode,
+  FailpointCrash,
+  type Log,
+  type LogLevel,
+  type Random,
+  type Token,
+} from '../../core/ports.ts';
 import { type Message, messageIndex, messageReject, MessageType } from '../../core/raft/message.ts';
 import { walDirectory } from '../../core/server/boot.ts';
-import { type FailpointSite, type MemberConfig, memberDefaults } from '../../core/server/config.ts';
+import { type MemberConfig, memberDefaults } from '../../core/server/config.ts';
 import { Member } from '../../core/server/member.ts';
 import type { EtcdNetwork, EtcdPorts, PeerAnswer, PeerCall, V2Answer } from '../../core/server/ports.ts';
-import { readV2, type ReadV2, type V2Request } from '../../core/store/v2/request.ts';
-import { crashModeNames, diskErrorNames, Kind, logLevelNames } from '../trace/kinds.ts';
-import { crashWords, type DiskHost, type SyncCompletion, VirtualDisk } from '../world/disk/disk.ts';
-import { type CrashMode, defaultDiskLatency } from '../world/disk/faults.ts';
+import { rootName } from '../../core/store/auth/records.ts';
+import { type AuthInfo, SimpleTokens } from '../../core/store/auth/tokens.ts';
+import { type ReadV2, readV2, type V2Request } from '../../core/store/v2/request.ts';
+import { type DiskWatch, VirtualMachine } from '../run/machine.ts';
+import { Kind, logLevelNames } from '../trace/kinds.ts';
+import type { CrashOutcome, SyncCompletion } from '../world/disk/disk.ts';
 import type { RandomStream } from '../world/random.ts';
-import { VirtualClock } from '../world/time.ts';
-import { bootDelayNs } from './limits.ts';
+import { memberSettingsOf } from './knobs.ts';
 import { Observation } from './observation.ts';
 import type { PeerAnswerEnvelope, StreamEnvelope, StreamFrame } from './streams.ts';
 import type { RequestEnvelope, Transport } from './transport.ts';
 import { adminEndpoint, Ev, type World, type WorldOptions } from './world.ts';
 
+/** What stands before a member for clients that speak gRPC and HTTP (sim/programs). It ends with the process. */
+export interface Faces {
+  readonly answers: Required<Pick<EtcdNetwork, 'respond' | 'respondV2' | 'sendWatch' | 'closeWatch'>>;
+  end(): void;
+}
+
 /** The machine and the process of one member: what survives a crash (the disk) and what does not (the member object). */
-export class MemberProcess implements EtcdNetwork, Log, Random {
-  readonly number: number;
-  readonly disk: VirtualDisk;
+export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, Random {
   member: Member | null = null;
-  /** Counts starts; timers and disk completions of an earlier start are void. */
-  incarnation = 0;
-  booting = false;
-  paused = false;
-  /** Trace row of the input that is handled now: what the rows written meanwhile were caused by. */
-  cause = -1;
   appliedRevision = 1;
+  heardNs = -Infinity;
+  /** When somebody last answered it as a leader, or old answers came once more. */
+  answeredNs = -Infinity;
+  isHandedOver = false;
+  /** Where real clients are served, instead of the world's own. */
+  faces: Faces | null = null;
   /** It was leader at some time. */
   private hasLed = false;
 
   private readonly world: World;
   private readonly transport: Transport;
-  private readonly config: MemberConfig;
+  readonly config: MemberConfig;
   private readonly electionRandom: RandomStream;
   private observation: Observation;
-  private readonly backlog: Deferred[] = [];
   private openRequests = new Map<RequestId, RequestEnvelope>();
   /** By their number among all of the run. */
   private readonly openV2Calls = new Map<RequestId, number>();
   private nextRequest = 1;
 
-  private readonly diskBridge: DiskBridge;
-  private readonly crashRandom: RandomStream;
-  readonly clock: MemberClock;
-  readonly failpoints = new ArmedFailpoints();
   /** What its program has from the next start on. */
   private bugs: BugSwitches;
   /** What its program has had since its last start. */
   startedWith: BugSwitches;
 
   constructor(world: World, transport: Transport, config: MemberConfig) {
+    super(world, config.id, logWatch(world, config.id));
     this.world = world;
     this.transport = transport;
     this.config = { ...config, failpoint: (site) => this.failpoints.pass(site) };
-    this.number = config.id;
     this.bugs = config.bugs;
     this.startedWith = config.bugs;
-    this.diskBridge = new DiskBridge(world, this.number, () => this.cause);
-    this.disk = new VirtualDisk(
-      this.diskBridge,
-      defaultDiskLatency,
-      world.random.fork(`disk/n${this.number}`),
-    );
-    this.clock = new MemberClock(world, this.number, () => this.incarnation);
-    this.crashRandom = world.random.fork(`crash/n${this.number}`);
     this.electionRandom = world.random.fork(`election/n${this.number}`);
     this.observation = new Observation(world, this);
   }
@@ -101,25 +100,18 @@ export class MemberProcess implements EtcdNetwork, Log, Random {
     return this.member !== null && this.member.ready && this.member.hasJoined;
   }
 
+  /** Of all files of its log. */
+  get logBytes(): number {
+    const names = this.disk.list(walDirectory).filter((name) => name.endsWith('.wal'));
+    return names.reduce((sum, name) => sum + this.disk.sizeBytes(`${walDirectory}/${name}`), 0);
+  }
+
   requireMember(): Member {
     if (this.member === null) throw new Error(`n${this.number} is down`);
     return this.member;
   }
 
   // --- life
-
-  scheduleBoot(delayNs = bootDelayNs): void {
-    this.booting = true;
-    this.incarnation++;
-    this.world.scheduler.schedule(
-      this.world.scheduler.nowNs + delayNs,
-      Ev.boot,
-      this.number,
-      0,
-      this.incarnation,
-      null,
-    );
-  }
 
   boot(incarnation: number): void {
     if (incarnation !== this.incarnation) return;
@@ -135,7 +127,8 @@ export class MemberProcess implements EtcdNetwork, Log, Random {
       random: this,
       log: this,
     };
-    this.member = new Member(this.startConfig(), ports, this.observation);
+    const security = { tokens: new WorldTokens(this, this.world.knob('authTokenTtlSeconds')) };
+    this.member = new Member(this.startConfig(), ports, this.observation, security);
     this.handle(Input.start, this.cause, 0, null);
   }
 
@@ -161,20 +154,11 @@ export class MemberProcess implements EtcdNetwork, Log, Random {
     this.bugs = new Set(on ? [...without, bug] : without);
   }
 
-  /** The machine loses power: the process is gone, and of what its disk had not synced only what `mode` says is kept. */
-  crash(mode: CrashMode, cause: number): void {
-    const damage = this.disk.crash(this.crashRandom, mode);
-    this.world.facts.crashes++;
-    this.world.facts.droppedSectors += damage.droppedSectors;
-    this.world.facts.tornFiles += damage.tornFiles;
-    const { trace } = this.world;
-    trace.begin(Kind.crash, this.number, cause);
-    trace.argument(damage.keptSectors);
-    trace.argument(damage.droppedSectors);
-    trace.argument(damage.tornFiles);
-    trace.argument(crashModeNames.indexOf(damage.mode));
-    trace.argument(trace.string(crashWords(damage)));
-    this.stop();
+  protected override onPowerLoss({ droppedSectors, tornFiles }: CrashOutcome): void {
+    const { facts } = this.world;
+    facts.crashes++;
+    facts.droppedSectors += droppedSectors;
+    facts.tornFiles += tornFiles;
   }
 
   /** SIGTERM: the process is gone as soon as its member has brought everything to its disk. One that is paused goes on for that. */
@@ -183,38 +167,14 @@ export class MemberProcess implements EtcdNetwork, Log, Random {
     this.handle(Input.terminate, cause, 0, null);
   }
 
-  private stop(): void {
+  protected forget(): void {
     this.transport.watches.memberDown(this.number);
     this.transport.peers.memberDown(this.number);
     this.world.v2Watches.memberDown(this.number);
+    this.faces?.end();
+    this.faces = null;
     this.member = null;
-    this.booting = false;
-    this.paused = false;
-    this.incarnation++;
-    this.disk.abandonSyncs();
-    this.backlog.length = 0;
     this.openRequests.clear();
-  }
-
-  pause(cause: number): void {
-    this.paused = true;
-    this.world.trace.add(Kind.pause, this.number, cause);
-  }
-
-  resume(cause: number): void {
-    this.paused = false;
-    this.world.trace.add(Kind.resume, this.number, cause);
-    const { scheduler } = this.world;
-    for (const { kind, a, b, payload } of this.backlog.splice(0)) {
-      scheduler.schedule(scheduler.nowNs, kind, this.number, a, b, payload);
-    }
-  }
-
-  /** True if the event must wait because the process is paused; it is then kept for `resume`. */
-  defer(kind: number, a: number, b: number, payload: unknown): boolean {
-    if (!this.paused || this.member === null) return false;
-    this.backlog.push({ kind, a, b, payload });
-    return true;
   }
 
   // --- inputs
@@ -225,7 +185,35 @@ export class MemberProcess implements EtcdNetwork, Log, Random {
   }
 
   message(message: Message, cause: number): void {
+    this.hears(message);
+    const member = this.requireMember();
+    const { commitIndex } = member;
     this.handle(Input.message, cause, 0, message);
+    if (message.type === MessageType.app && member.commitIndex > commitIndex)
+      this.world.invariants.conduct.onFollowerCommit(
+        this.number,
+        member.commitIndex,
+        message.index + message.entries.length,
+      );
+  }
+
+  /** What the invariants must know of a message before it is handled. */
+  private hears(message: Message): void {
+    const { type, from, to, term } = message;
+    const { conduct } = this.world.invariants;
+    const { role, state, term: ownTerm } = this.requireMember();
+    this.isHandedOver = type === MessageType.vote && (message.context ?? '') !== '';
+    const isFromLeader = (type === MessageType.app || type === MessageType.heartbeat) && term >= ownTerm;
+    // Nobody hears who was removed, or what is for another member.
+    const isHeard = to === this.number && state?.membership.get(from) !== undefined;
+    if (isFromLeader && isHeard) this.heardNs = this.world.scheduler.nowNs;
+    if (type === MessageType.app) conduct.onShown(this.number, term, message.index + message.entries.length);
+    if (role !== 'leader') return;
+    if (type === MessageType.appResp || type === MessageType.heartbeatResp)
+      this.answeredNs = this.world.scheduler.nowNs;
+    if (type === MessageType.readIndex) conduct.onReadAsked(this.number, ownTerm, from, message.context);
+    else if (type === MessageType.heartbeatResp && term === ownTerm)
+      conduct.onHeartbeatAnswer(this.number, ownTerm, from, message.context);
   }
 
   snapshot(message: Message, database: Uint8Array, cause: number): void {
@@ -256,22 +244,21 @@ export class MemberProcess implements EtcdNetwork, Log, Random {
       this.transport.watches.toClient(stream, { kind: 'closed', reason: 'connection refused' });
   }
 
-  /** The disk has done a sync, paused process or not; the process hears of it now or when it goes on. */
-  syncDone(id: number): void {
-    const completion = this.disk.completeSync(id);
-    if (completion === null || this.member === null) return;
-    const cause = this.diskBridge.doneEvent;
-    if (!this.defer(Ev.diskAnswer, cause, 0, completion)) this.diskAnswer(completion, cause);
-  }
-
-  diskAnswer(completion: SyncCompletion, cause: number): void {
-    if (this.member !== null) this.handle(Input.disk, cause, completion.token, completion.error);
+  protected onSynced(completion: SyncCompletion, cause: number): void {
+    this.handle(Input.disk, cause, completion.token, completion.error);
   }
 
   request(envelope: RequestEnvelope, cause: number): void {
     const id = requestId(this.nextRequest++);
     this.openRequests.set(id, envelope);
     this.handle(Input.request, cause, id, envelope);
+  }
+
+  /** An input from its faces. Returns the number of a request or a stream, which `input` is given, too. */
+  fromFaces(input: (member: Member, id: RequestId) => void): RequestId {
+    const id = requestId(this.nextRequest++);
+    this.handle(Input.faces, this.cause, id, input);
+    return id;
   }
 
   /** A program beside the member asks it something by the v2 API. False: the process does not serve now. */
@@ -302,11 +289,12 @@ export class MemberProcess implements EtcdNetwork, Log, Random {
       if (error instanceof FailpointCrash) {
         const row = this.world.say('note', `n${this.number} ${error.message}`, cause);
         this.crash(this.disk.hasLied ? 'drop' : 'random', row);
+        this.world.onMoment('failpoint', this.number);
         return;
       }
       if (!(error instanceof AssertionError)) throw error;
       this.observation.onPanic(error.message);
-      this.stop();
+      this.end();
       return;
     }
     this.observation.compare();
@@ -315,7 +303,7 @@ export class MemberProcess implements EtcdNetwork, Log, Random {
       this.world.trace.add(Kind.stopped, this.number, cause);
       this.world.facts.gracefulStops++;
     }
-    if (this.member?.failed === true || this.member?.stopped === true) this.stop();
+    if (this.member?.failed === true || this.member?.stopped === true) this.end();
   }
 
   // --- ports
@@ -326,14 +314,17 @@ export class MemberProcess implements EtcdNetwork, Log, Random {
   }
 
   sendWatch(stream: number, response: WatchResponse): void {
+    this.faces?.answers.sendWatch(stream, response);
     this.transport.watches.toClient(stream, { kind: 'response', response });
   }
 
   closeWatch(stream: number, reason: string): void {
+    this.faces?.answers.closeWatch(stream, reason);
     this.transport.watches.toClient(stream, { kind: 'closed', reason });
   }
 
   answerPeer(id: RequestId, answer: PeerAnswer): void {
+    if (answer.kind === 'lease_keep_alive' && answer.ttl > 0) this.renewed();
     this.transport.peers.answer(id, this.cause, answer);
   }
 
@@ -344,6 +335,7 @@ export class MemberProcess implements EtcdNetwork, Log, Random {
 
   sendSnapshot(_to: NodeId, message: Message, database: Uint8Array): void {
     this.transport.sendSnapshot(this.number, this.cause, this.incarnation, message, database);
+    this.world.onMoment('snapshotSent', this.number);
   }
 
   /** What others will count on once this message is out must survive a crash. */
@@ -352,22 +344,39 @@ export class MemberProcess implements EtcdNetwork, Log, Random {
     if (message.type === MessageType.appResp && !messageReject(message)) {
       const index = messageIndex(message);
       invariants.onPromisedAppend(this.number, index, this.requireMember().termAt(index));
+      if (index > this.requireMember().commitIndex)
+        invariants.conduct.onAcknowledged(this.number, message.term, index);
     } else if (message.type === MessageType.voteResp && !messageReject(message)) {
       invariants.onPromisedVote(this.number, message.term, message.to);
     } else if (message.type === MessageType.vote) {
       invariants.onPromisedVote(this.number, message.term, this.number);
+    } else if (message.type === MessageType.heartbeat) {
+      invariants.conduct.onHeartbeat(this.number, message.term, message.context);
+    } else if (message.type === MessageType.readIndexResp) {
+      const voters = this.requireMember().configuration;
+      const { term, to, context } = message;
+      if (voters !== null) invariants.conduct.onReadConfirmed(this.number, term, to, context, voters);
     }
   }
 
   respondV2(request: RequestId, answer: V2Answer): void {
+    this.faces?.answers.respondV2(request, answer);
     const call = this.openV2Calls.get(request);
     this.openV2Calls.delete(request);
     if (call !== undefined) this.world.v2.answered(call, answer);
   }
 
+  private renewed(): void {
+    const { role, term } = this.requireMember();
+    const { invariants, scheduler } = this.world;
+    if (role === 'leader' && this.clock.isTrue)
+      invariants.conduct.onRenewal(this.number, term, scheduler.nowNs);
+  }
+
   respond(request: RequestId, response: ClientResponse): void {
+    if (response.kind === 'lease_keep_alive' && response.lease_keep_alive.TTL > 0) this.renewed();
     const envelope = this.openRequests.get(request);
-    if (envelope === undefined) return;
+    if (envelope === undefined) return this.faces?.answers.respond(request, response);
     this.openRequests.delete(request);
     if (envelope.client === adminEndpoint) {
       const text = this.world.admin.answered(envelope.call, response);
@@ -409,6 +418,7 @@ const Input = {
   stream: 9,
   terminate: 10,
   v2Request: 11,
+  faces: 12,
 } as const;
 
 interface ArrivedCall {
@@ -421,12 +431,13 @@ interface ArrivedSnapshot {
   readonly database: Uint8Array;
 }
 
-/** An event that came while the process was paused: it is seen, in order, when the process goes on. */
-interface Deferred {
-  readonly kind: number;
-  readonly a: number;
-  readonly b: number;
-  readonly payload: unknown;
+/** What the world itself signs its requests with, as a person who runs the cluster: it may do everything. */
+export const worldToken = fromText('world.0');
+
+class WorldTokens extends SimpleTokens {
+  override info(token: ByteString, revision: number, nowNs: number): AuthInfo | null {
+    return token === worldToken ? { username: rootName, revision } : super.info(token, revision, nowNs);
+  }
 }
 
 /** Gives a member one input; what `token` and `payload` are depends on its sort. */
@@ -452,6 +463,7 @@ function giveRare(member: Member, input: number, token: number, payload: unknown
   } else if (input === Input.peerAnswer) member.onPeerAnswer(token, payload as PeerAnswer | null);
   else if (input === Input.terminate) member.stop();
   else if (input === Input.v2Request) member.onV2Request(requestId(token), payload as V2Request);
+  else if (input === Input.faces) (payload as (member: Member, id: number) => void)(member, token);
   else giveFrame(member, token, payload as StreamFrame);
 }
 
@@ -476,7 +488,7 @@ function newMemberId(peerUrls: readonly string[]): bigint {
 
 /** What each member of the world is started with; members are named n1, n2, ... */
 export function memberConfigs(options: WorldOptions): MemberConfig[] {
-  const { bugs, member, imported = [] } = options;
+  const { bugs, member, knobs = {}, imported = [] } = options;
   const machines = options.members + (options.spares ?? 0);
   const ids = Array.from({ length: machines }, (_, i) => nodeId(i + 1));
   const initialMembers = ids
@@ -485,6 +497,7 @@ export function memberConfigs(options: WorldOptions): MemberConfig[] {
   const bindings = imported.map(({ node }, i): readonly [NodeId, bigint] => [nodeId(i + 1), node]);
   return ids.map((id) => ({
     ...memberDefaults,
+    ...memberSettingsOf(knobs),
     ...member,
     id,
     name: `n${id}`,
@@ -500,14 +513,7 @@ export function memberConfigs(options: WorldOptions): MemberConfig[] {
   }));
 }
 
-// --- its machine: the disk with the way to scheduler and trace, the clock with its timers, the places at which the program is to end
-
-const { write: kindWrite, syncStart: kindSyncStart, syncDone: kindSyncDone } = Kind;
-
-/** Faults by which a sync does not do what it was asked for. */
-const losses = new Set(['lying sync', 'lost directory sync', 'lost rename', 'misdirected write']);
-
-const none = -1;
+// --- what the invariants of durable logs hear of its disk
 
 function isLog(path: string): boolean {
   return (
@@ -516,190 +522,16 @@ function isLog(path: string): boolean {
   );
 }
 
-/** Connects one member's virtual disk to the scheduler and the trace. */
-class DiskBridge implements DiskHost {
-  private readonly world: World;
-  private readonly member: number;
-  private readonly causeNow: () => number;
-  /** Trace rows of syncs under way, by sync id; -1 for those that are done: a map of one or none gets a new table at each removal. */
-  private readonly starts: number[] = [];
-  /** Trace row of the last sync that was done. */
-  doneEvent = -1;
-
-  constructor(world: World, member: number, causeNow: () => number) {
-    this.world = world;
-    this.member = member;
-    this.causeNow = causeNow;
-  }
-
-  nowNs(): number {
-    return this.world.scheduler.nowNs;
-  }
-
-  scheduleCompletion(id: number, atNs: number): void {
-    this.world.scheduler.schedule(atNs, Ev.diskDone, this.member, id, 0, null);
-  }
-
-  onWrite(path: string, offsetBytes: number, lengthBytes: number): void {
-    const { trace, invariants } = this.world;
-    if (isLog(path)) invariants.logs.onWrite(this.member);
-    trace.add(kindWrite, this.member, this.causeNow(), trace.string(path), offsetBytes, lengthBytes);
-  }
-
-  onSyncStart(id: number, path: string, bytes: number): void {
-    const { trace, invariants } = this.world;
-    if (isLog(path)) invariants.logs.onSyncStarted(this.member, id);
-    this.starts[id] = trace.add(kindSyncStart, this.member, this.causeNow(), trace.string(path), bytes);
-  }
-
-  onSyncDone(id: number, path: string, error: DiskErrorCode | null): void {
-    const { trace, invariants } = this.world;
-    invariants.logs.onSyncDone(this.member, id, path, error !== null);
-    const start = this.starts[id] ?? none;
-    this.starts[id] = none;
-    this.doneEvent = trace.add(
-      kindSyncDone,
-      this.member,
-      start,
-      trace.string(path),
-      diskErrorNames.indexOf(error ?? 'none'),
-    );
-  }
-
-  onRename(from: string, to: string): void {
-    const { trace } = this.world;
-    trace.add(Kind.rename, this.member, this.causeNow(), trace.string(from), trace.string(to));
-  }
-
-  onTruncate(path: string, sizeBytes: number): void {
-    const { trace } = this.world;
-    trace.add(Kind.truncate, this.member, this.causeNow(), trace.string(path), sizeBytes);
-  }
-
-  onRemove(path: string): void {
-    const { trace } = this.world;
-    trace.add(Kind.remove, this.member, this.causeNow(), trace.string(path));
-  }
-
-  onFault(text: string, path: string, offsetBytes: number, lengthBytes: number, syncId: number): void {
-    const { trace, invariants } = this.world;
-    if (syncId >= 0 && losses.has(text)) invariants.logs.onSyncLost(this.member, syncId);
-    const start = this.starts[syncId] ?? none;
-    const cause = start === none ? this.causeNow() : start;
-    const row = [trace.string(text), trace.string(path), offsetBytes, lengthBytes] as const;
-    trace.add(Kind.diskFault, this.member, cause, ...row);
-  }
-}
-
-/** A timer of a clock that stands still. */
-interface FrozenTimer {
-  readonly token: Token;
-  readonly incarnation: number;
-  readonly dueLocalNs: number;
-}
-
-/** The clock of one machine, and its process' timers: they fall due by that clock, whatever becomes of it meanwhile. */
-class MemberClock implements Clock {
-  private readonly world: World;
-  private readonly member: number;
-  private readonly incarnationNow: () => number;
-  private readonly clock = new VirtualClock();
-  private frozenTimers: FrozenTimer[] = [];
-
-  constructor(world: World, member: number, incarnationNow: () => number) {
-    this.world = world;
-    this.member = member;
-    this.incarnationNow = incarnationNow;
-  }
-
-  get driftPpm(): number {
-    return this.clock.driftPpm;
-  }
-
-  get frozen(): boolean {
-    return this.clock.frozen;
-  }
-
-  get steppedNs(): number {
-    return this.clock.steppedNs;
-  }
-
-  nowNs(): number {
-    const { clock, world } = this;
-    return clock.isTrue ? world.scheduler.nowNs : clock.localNs(world.scheduler.nowNs);
-  }
-
-  wallNs(): bigint {
-    return this.clock.wallNs(this.world.scheduler.nowNs);
-  }
-
-  armTimer(token: Token, delayNs: number): void {
-    this.arm(token, this.incarnationNow(), this.nowNs() + delayNs);
-  }
-
-  private arm(token: Token, incarnation: number, dueLocalNs: number): void {
-    const { clock, world } = this;
-    const { scheduler } = world;
-    const dueNs = clock.isTrue ? dueLocalNs : Math.max(scheduler.nowNs, clock.worldNs(dueLocalNs));
-    if (dueNs === Infinity) this.frozenTimers.push({ token, incarnation, dueLocalNs });
-    else scheduler.schedule(dueNs, Ev.memberTimer, this.member, token, incarnation, null);
-  }
-
-  /** Runs at another speed, or stands still, from now on. What was to fall due falls due by the new speed. */
-  run(how: { readonly driftPpm?: number; readonly frozen?: boolean }): void {
-    const { clock, world, member } = this;
-    const { scheduler } = world;
-    const waiting = scheduler.takeOut((kind, target) => kind === Ev.memberTimer && target === member);
-    const timers = waiting.map(({ timeNs, a, b }): FrozenTimer => {
-      return { token: a, incarnation: b, dueLocalNs: clock.localNs(timeNs) };
-    });
-    const frozen = this.frozenTimers;
-    this.frozenTimers = [];
-    clock.run(scheduler.nowNs, how);
-    for (const timer of [...frozen, ...timers]) this.arm(timer.token, timer.incarnation, timer.dueLocalNs);
-  }
-
-  step(byNs: number): void {
-    this.clock.step(byNs);
-  }
-}
-
-/** Ends the process in the middle of what it does. */
-class FailpointCrash extends Error {
-  override readonly name = 'FailpointCrash';
-  readonly site: FailpointSite;
-
-  constructor(site: FailpointSite) {
-    super(`ended at ${site}`);
-    this.site = site;
-  }
-}
-
-/** The places of one machine's process that are armed: each ends it once, whichever start of it gets there. */
-class ArmedFailpoints {
-  private armed: { readonly site: FailpointSite; skip: number }[] = [];
-
-  /** The process ends at its (skip + 1)-th pass from now on. */
-  arm(site: FailpointSite, skip: number): void {
-    this.armed.push({ site, skip });
-  }
-
-  get isArmed(): boolean {
-    return this.armed.length > 0;
-  }
-
-  /** Faults have ended. */
-  disarm(): void {
-    this.armed = [];
-  }
-
-  pass(site: FailpointSite): void {
-    if (this.armed.length === 0) return;
-    const reached = this.armed.filter((one) => one.site === site);
-    const due = reached.find(({ skip }) => skip === 0);
-    for (const one of reached) one.skip--;
-    if (due === undefined) return;
-    this.armed = this.armed.filter((one) => one !== due);
-    throw new FailpointCrash(site);
-  }
+function logWatch(world: World, member: number): DiskWatch {
+  const { logs } = world.invariants;
+  return {
+    watches: isLog,
+    onWrite: () => logs.onWrite(member),
+    onSyncStarted(sync) {
+      logs.onSyncStarted(member, sync);
+      world.onMoment('sync', member);
+    },
+    onSyncDone: (path, sync, failed) => logs.onSyncDone(member, sync, path, failed),
+    onSyncLost: (sync) => logs.onSyncLost(member, sync),
+  };
 }

@@ -9,6 +9,7 @@
  *
  * A leader that counts n2 has committed an entry that one crash can take back (Raft thesis 10.2.1).
  */
+import { assertDefined } from '../../core/base/assert.ts';
 import { compareNumbers, compareStrings } from '../../core/base/bytes.ts';
 import type { Guarantee } from '../checkers/linearizability/report.ts';
 
@@ -66,7 +67,7 @@ interface Log {
   hasNews: boolean;
   durable: number;
   /** Syncs under way, in the order of their start, with the last entry that each covers. */
-  readonly syncs: { readonly id: number; covers: number; lost: boolean }[];
+  readonly syncs: { readonly id: number; covers: number; lost: boolean; donePath: string | null }[];
   /** Files of which the disk lost something: nothing behind that is durable until it is written again. */
   readonly lostPaths: Set<string>;
 }
@@ -143,7 +144,8 @@ export class DurableLogs {
     log.written = log.appended;
     log.hasNews = false;
     log.syncs.length = 0;
-    if (isWhole) log.lostPaths.clear();
+    // A segment that never got its name holds no entry, and is never synced again.
+    for (const path of log.lostPaths) if (isWhole || path.includes('.tmp')) log.lostPaths.delete(path);
     log.durable = isWhole ? log.appended : Math.min(log.durable, log.appended);
     for (const { index, term } of entries) log.terms[index] = term;
   }
@@ -158,7 +160,7 @@ export class DurableLogs {
 
   onSyncStarted(member: number, id: number): void {
     const log = this.log(member);
-    log.syncs.push({ id, covers: log.written, lost: false });
+    log.syncs.push({ id, covers: log.written, lost: false, donePath: null });
   }
 
   /** The disk did not do what this sync asks for, and will not say so. */
@@ -169,13 +171,19 @@ export class DurableLogs {
   /** `failed`: the member is told of an error. */
   onSyncDone(member: number, id: number, path: string, failed: boolean): void {
     const log = this.log(member);
-    const at = log.syncs.findIndex((sync) => sync.id === id);
-    const sync = log.syncs[at];
+    const sync = log.syncs.find((each) => each.id === id);
     if (sync === undefined) return;
-    log.syncs.splice(at, 1);
-    if (failed || sync.lost) log.lostPaths.add(path);
-    else log.lostPaths.delete(path);
-    if (log.lostPaths.size === 0 && sync.covers > log.durable) log.durable = sync.covers;
+    sync.donePath = path;
+    sync.lost ||= failed;
+    // What an earlier sync covers may lie in another file, which is not done yet.
+    while (typeof log.syncs[0]?.donePath === 'string') this.onNextDone(log);
+  }
+
+  private onNextDone(log: Log): void {
+    const { covers, lost, donePath } = assertDefined(log.syncs.shift(), 'a sync that is done');
+    if (lost) log.lostPaths.add(donePath ?? '');
+    else log.lostPaths.delete(donePath ?? '');
+    if (log.lostPaths.size === 0 && covers > log.durable) log.durable = covers;
   }
 
   // --- who holds an entry

@@ -1,18 +1,37 @@
 /**
  * Everything that can happen to a small raft cluster, to a depth: core/raft as it is, on disks that lose what was not synced, with messages that
- * arrive in any order or never. States are immutable and shared in part; one that differs from a known one only in how members are numbered
- * counts as known. Breadth first, so that the first violation is one of the nearest.
+ * arrive in any order or never. Breadth first, so that the first violation is one of the nearest.
+ *
+ * A world is a few references: the state of each member, the messages on their way, and the past. Whatever is equal is one object, so `===`
+ * compares. And a member's next state rests on nothing but its last one and what happens to it: the core does each such step once, and every
+ * world in which the same happens shares the result. To depth 11, 38,116 actions are 1,144 steps of the core.
+ *
+ *     world 7     n1 leads      n2 voted for n1   n3 knows nothing   MsgApp to n2, MsgVote to n3
+ *        |                                           | MsgVote arrives: a new step, which the core does
+ *     world 12    n1 leads      n2 voted for n1   n3 votes           MsgApp to n2
+ *
+ *     world 9     n1 campaigns  n2 voted for n1   n3 knows nothing   MsgVote to n3
+ *        |                                           | MsgVote arrives: a known step
+ *     world 15    n1 campaigns  n2 voted for n1   n3 votes           nothing
+ *
+ * The digest of a world is the sum of those of its parts, so that their order does not count. Each part has one for every numbering of the
+ * members, and the least sum stands for all worlds that differ only in the members' numbers.
  */
-import { compareStrings, fromBytes, fromText, toBytes } from '../../core/base/bytes.ts';
+import { fromText, toBytes } from '../../core/base/bytes.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { type BugSwitches, noBugs } from '../../core/bugs.ts';
-import type { Log, Random } from '../../core/ports.ts';
-import type { Entry, HardState } from '../../core/raft/entry.ts';
-import { MemoryStorage } from '../../core/raft/log.ts';
 import { type Message, messageTypeName } from '../../core/raft/message.ts';
-import { RawNode } from '../../core/raft/node.ts';
-import type { Ready } from '../../core/raft/ready.ts';
 import { Digest } from '../trace/trace.ts';
+import {
+  cloneState,
+  entryText,
+  ExploredNode,
+  firstIndex,
+  messageText,
+  type Names,
+  nodeText,
+  wholeText,
+} from './explored_node.ts';
 
 export interface ExploreOptions {
   /** 1 to 4: every state is looked at in all numberings of its members. */
@@ -50,10 +69,16 @@ interface ExploredViolation {
   readonly path: readonly string[];
 }
 
+/** How a world was reached. */
+interface Way {
+  readonly from: Way | null;
+  readonly action: Action;
+}
+
+/** A world to go on from. */
 interface Visit {
-  readonly state: ExploredState;
-  readonly from: Visit | null;
-  readonly action: string;
+  readonly world: World;
+  readonly way: Way | null;
 }
 
 export function explore(options: ExploreOptions): Explored {
@@ -62,23 +87,22 @@ export function explore(options: ExploreOptions): Explored {
 
 class Exploration {
   private readonly options: ExploreOptions;
-  private readonly numberings: readonly (readonly number[])[];
-  private readonly seen = new Set<string>();
+  private readonly worlds: Worlds;
+  private readonly seen = new DigestSet();
   private transitions = 0;
   private duplicates = 0;
   private violation: ExploredViolation | null = null;
 
   constructor(options: ExploreOptions) {
     this.options = options;
-    const all = numberingsOf(options.members);
-    this.numberings = options.symmetry === false ? all.slice(0, 1) : all;
+    const { members, bounds, bugs, symmetry } = options;
+    this.worlds = new Worlds(members, bounds, bugs ?? noBugs, symmetry ?? true);
   }
 
   run(): Explored {
-    const { options } = this;
-    const first = firstState(options.members, options.bugs ?? noBugs);
-    this.isNew(first);
-    let frontier: Visit[] = [{ state: first, from: null, action: '' }];
+    const { options, worlds } = this;
+    this.seen.add(worlds.digestOf(worlds.first));
+    let frontier: Visit[] = [{ world: worlds.first, way: null }];
     for (let depth = 0; ; depth++) {
       if (depth === options.depth || frontier.length === 0) return this.found(depth, frontier.length);
       options.onDepth?.(this.found(depth, frontier.length));
@@ -95,25 +119,17 @@ class Exploration {
   }
 
   /** Follows all that can happen next. False if something broke. */
-  private visit(visit: Visit, next: Visit[]): boolean {
-    for (const action of actionsIn(visit.state, this.options.bounds)) {
+  private visit({ world, way: from }: Visit, next: Visit[]): boolean {
+    for (const action of this.worlds.actionsIn(world)) {
       this.transitions++;
-      const { state, broken } = attempt(visit.state, action);
-      if (broken !== null) {
-        this.violation = { sentence: broken, path: [...pathTo(visit), actionText(visit.state, action)] };
+      const after = this.worlds.after(world, action);
+      if (typeof after === 'string') {
+        this.violation = { sentence: after, path: pathOf({ from, action }) };
         return false;
       }
-      if (state === null) continue;
-      if (this.isNew(state)) next.push({ state, from: visit, action: actionText(visit.state, action) });
+      if (this.seen.add(this.worlds.digestOf(after))) next.push({ world: after, way: { from, action } });
       else this.duplicates++;
     }
-    return true;
-  }
-
-  private isNew(state: ExploredState): boolean {
-    const digest = canonicalDigest(state, this.numberings);
-    if (this.seen.has(digest)) return false;
-    this.seen.add(digest);
     return true;
   }
 
@@ -123,26 +139,51 @@ class Exploration {
   }
 }
 
-function attempt(
-  before: ExploredState,
-  action: Action,
-): { readonly state: ExploredState | null; readonly broken: string | null } {
-  try {
-    const state = after(before, action);
-    return { state, broken: brokenIn(before, state) };
-  } catch (error) {
-    return {
-      state: null,
-      broken: `no member panics: ${error instanceof Error ? error.message : String(error)}`,
-    };
+function pathOf(last: Way): string[] {
+  const path: string[] = [];
+  for (let way: Way | null = last; way !== null; way = way.from) path.push(way.action.text);
+  return path.reverse();
+}
+
+/** 64 bits, in two halves. */
+type HalfDigests = readonly [high: number, low: number];
+
+/** A set of digests in one typed array: each stands at the first free place from where its lower half points to. */
+class DigestSet {
+  size = 0;
+  private places = new Int32Array(2 ** 12);
+
+  /** False if it was there. */
+  add([high, low]: HalfDigests): boolean {
+    if (this.size * 4 >= this.places.length) this.grow();
+    if (!put(this.places, high, low)) return false;
+    this.size++;
+    return true;
+  }
+
+  private grow(): void {
+    const grown = new Int32Array(this.places.length * 2);
+    for (let at = 0; at < this.places.length; at += 2) {
+      const [high, low] = [this.places[at] as number, this.places[at + 1] as number];
+      if (high !== 0 || low !== 0) put(grown, high, low);
+    }
+    this.places = grown;
   }
 }
 
-function pathTo(visit: Visit): string[] {
-  const path: string[] = [];
-  for (let at: Visit | null = visit; at !== null && at.from !== null; at = at.from) path.push(at.action);
-  return path.reverse();
+function put(places: Int32Array, high: number, low: number): boolean {
+  const mask = places.length - 1;
+  let at = (low << 1) & mask;
+  while (places[at] !== 0 || places[at + 1] !== 0) {
+    if (places[at] === high && places[at + 1] === low) return false;
+    at = (at + 2) & mask;
+  }
+  places[at] = high;
+  places[at + 1] = low;
+  return true;
 }
+
+// --- worlds
 
 /** How often what costs the world something may happen on one path. Deliveries and syncs are bounded by the depth alone. */
 export interface ExploreBounds {
@@ -152,254 +193,300 @@ export interface ExploreBounds {
   readonly duplicates: number;
 }
 
-/** A world between two actions. It never changes: an action makes a new one, which shares what it has not touched. */
-export interface ExploredState {
-  readonly nodes: readonly ExploredNode[];
+/** What there is between two actions. It never changes: an action makes a new one. */
+export interface World {
+  readonly members: readonly Member[];
   /** What is on its way. Any of it may arrive next, or never: a message that is lost is one that never arrives. */
-  readonly network: readonly Message[];
+  readonly network: readonly Letter[];
+  readonly past: Past;
+}
+
+/** What worlds are made of. For each numbering of the members it has a digest, in two halves. */
+interface Part {
+  readonly digests: readonly number[];
+}
+
+/** The state of one member. */
+interface Member extends Part {
+  /** Never acts: its copies do. */
+  readonly node: ExploredNode;
+  readonly log: readonly string[];
+  readonly steps: Map<Action, Step | string>;
+}
+
+interface Letter extends Part {
+  readonly arrival: Action;
+  /** It arrives, and stays on its way. */
+  readonly duplicate: Action;
+}
+
+/** What all members together have been through. */
+interface Past extends Part {
   /** By term, who led in it; 0 for nobody. */
   readonly leaders: readonly number[];
   /** Every entry that any member has ever known to be committed, behind the first index. */
-  readonly committed: readonly string[];
+  readonly committed: readonly Committed[];
   readonly spent: ExploreBounds;
+  readonly after: Map<Step, Past | string>;
 }
 
-/** Something that can happen next. */
-type Action =
-  | { readonly kind: 'deliver' | 'duplicate'; readonly message: number }
-  | { readonly kind: 'timeout' | 'propose' | 'sync' | 'crash'; readonly node: number };
+interface Committed {
+  readonly entry: string;
+  /** Leaders of later terms must have it. One of an earlier term may still win its election, if the last vote was long on its way. */
+  readonly inTerm: number;
+}
 
-export function firstState(members: number, bugs: BugSwitches): ExploredState {
-  const voters = Array.from({ length: members }, (_, i) => (i + 1) as NodeId);
+/** Something that can happen next, always to one member. */
+interface Action {
+  readonly at: number;
+  readonly text: string;
+  /** What it uses up. */
+  readonly spends: keyof ExploreBounds | null;
+  /** Lets it happen. Returns what the member sends. */
+  readonly act: (node: ExploredNode) => readonly Message[];
+}
+
+/** What an action made of a member. */
+interface Step {
+  readonly action: Action;
+  readonly before: Member;
+  readonly member: Member;
+  readonly sent: readonly Letter[];
+  readonly changesLog: boolean;
+}
+
+/** All worlds of one search, and the parts that they share. What breaks is told in a sentence, which stands in place of what would follow. */
+export class Worlds {
+  readonly first: World;
+  private readonly bounds: ExploreBounds;
+  private readonly numberings: readonly Names[];
+  private readonly members = new Map<string, Member>();
+  private readonly letters = new Map<string, Letter>();
+  private readonly pasts = new Map<string, Past>();
+  private readonly own: readonly OwnActions[];
+
+  constructor(members: number, bounds: ExploreBounds, bugs: BugSwitches, symmetry: boolean) {
+    this.bounds = bounds;
+    this.numberings = symmetry ? numberingsOf(members) : numberingsOf(members).slice(0, 1);
+    const voters = Array.from({ length: members }, (_, i) => (i + 1) as NodeId);
+    this.own = voters.map((id) => ownActions(id, bounds));
+    this.first = {
+      members: voters.map((id) => this.member(new ExploredNode(id, voters, bugs))),
+      network: [],
+      past: this.past([], [], { timeouts: 0, proposals: 0, crashes: 0, duplicates: 0 }),
+    };
+  }
+
+  /** All that can happen next. Equal messages count once. */
+  actionsIn({ members, network, past: { spent } }: World): Action[] {
+    const { bounds } = this;
+    const actions: Action[] = [];
+    network.forEach((letter, i) => {
+      if (network.indexOf(letter) !== i) return;
+      actions.push(letter.arrival);
+      if (spent.duplicates < bounds.duplicates) actions.push(letter.duplicate);
+    });
+    members.forEach(({ node }, i) => {
+      const { sync, timeout, proposals, crash } = this.own[i] as OwnActions;
+      const leads = node.raw.role === 'leader';
+      if (node.writing !== null) actions.push(sync);
+      if (spent.timeouts < bounds.timeouts && !leads) actions.push(timeout);
+      if (spent.proposals < bounds.proposals && leads) actions.push(proposals[spent.proposals] as Action);
+      if (spent.crashes < bounds.crashes) actions.push(crash);
+    });
+    return actions;
+  }
+
+  after({ members, network, past }: World, action: Action): World | string {
+    const before = members[action.at] as Member;
+    const step = before.steps.get(action) ?? this.step(before, action);
+    if (typeof step === 'string') return step;
+    const next = past.after.get(step) ?? this.pastAfter(past, step);
+    if (typeof next === 'string') return next;
+    const { member, sent, changesLog } = step;
+    const mismatch = changesLog
+      ? members.findIndex(({ log }, i) => i !== action.at && !matches(member.log, log))
+      : -1;
+    if (mismatch >= 0)
+      return `log matching: the logs of n${action.at + 1} and n${mismatch + 1} have an equal entry, and differ before it`;
+    const arrived = network.findIndex(({ arrival }) => arrival === action);
+    return {
+      members: members.with(action.at, member),
+      network: [...(arrived < 0 ? network : network.toSpliced(arrived, 1)), ...sent],
+      past: next,
+    };
+  }
+
+  /** The core does it, this once. */
+  private step(before: Member, action: Action): Step | string {
+    const node = cloneState(before.node);
+    let step: Step | string;
+    try {
+      const sent = action.act(node).map((message) => this.letter(message));
+      const member = this.member(node);
+      step = { action, before, member, sent, changesLog: member.log.join() !== before.log.join() };
+    } catch (error) {
+      step = `no member panics: ${error instanceof Error ? error.message : String(error)}`;
+    }
+    before.steps.set(action, step);
+    return step;
+  }
+
+  private pastAfter(past: Past, step: Step): Past | string {
+    const { id, raw } = step.member.node;
+    const leaders = [...past.leaders];
+    while (leaders.length <= raw.term) leaders.push(0);
+    if (raw.role === 'leader') leaders[raw.term] ||= id;
+    const news = committedBy(step.member).slice(past.committed.length);
+    const committed = [...past.committed, ...news.map((entry) => ({ entry, inTerm: raw.term }))];
+    const { spends } = step.action;
+    const spent = spends === null ? past.spent : { ...past.spent, [spends]: past.spent[spends] + 1 };
+    const next = brokenBy(step, past, leaders) ?? this.past(leaders, committed, spent);
+    past.after.set(step, next);
+    return next;
+  }
+
+  /** Of all worlds that differ only in how members are numbered, the least digest. */
+  digestOf({ members, network, past }: World): HalfDigests {
+    let leastHigh = 0;
+    let leastLow = 0;
+    for (let i = 0; i < past.digests.length; i += 2) {
+      let high = past.digests[i] as number;
+      let low = past.digests[i + 1] as number;
+      for (const { digests } of members) {
+        high = (high + (digests[i] as number)) | 0;
+        low = (low + (digests[i + 1] as number)) | 0;
+      }
+      for (const { digests } of network) {
+        high = (high + (digests[i] as number)) | 0;
+        low = (low + (digests[i + 1] as number)) | 0;
+      }
+      if (i > 0 && (high > leastHigh || (high === leastHigh && low >= leastLow))) continue;
+      leastHigh = high;
+      leastLow = low;
+    }
+    return [leastHigh, leastLow];
+  }
+
+  // --- the parts. Equal ones are one object
+
+  private member(node: ExploredNode): Member {
+    return known(this.members, node.wholeText(), () => ({
+      node,
+      log: node.log().map(entryText),
+      steps: new Map(),
+      digests: this.digests((names) => nodeText(node, names)),
+    }));
+  }
+
+  private letter(message: Message): Letter {
+    return known(this.letters, wholeText(message), () => {
+      const { type, from, to, term } = message;
+      const text = `${messageTypeName(type)} of term ${term} from n${from} arrives at n${to}`;
+      const arrival: Action = {
+        at: to - 1,
+        text,
+        spends: null,
+        act(node) {
+          node.raw.step(message);
+          return node.work();
+        },
+      };
+      return {
+        arrival,
+        duplicate: { ...arrival, text: `${text}, and will arrive again`, spends: 'duplicates' },
+        digests: this.digests((names) => messageText(message, names)),
+      };
+    });
+  }
+
+  private past(leaders: readonly number[], committed: readonly Committed[], spent: ExploreBounds): Past {
+    return known(this.pasts, wholeText([leaders, committed, spent]), () => {
+      // Not in which term: members can't tell, so nothing else follows from it.
+      const entries = committed.map(({ entry }) => entry);
+      const digests = this.digests((names) =>
+        wholeText([leaders.map((leader) => names[leader]), entries, spent]),
+      );
+      return { leaders, committed, spent, after: new Map(), digests };
+    });
+  }
+
+  private digests(textFor: (names: Names) => string): readonly number[] {
+    return this.numberings.flatMap((names) => {
+      const digest = new Digest();
+      digest.foldText(textFor(names));
+      return [digest.high | 0, digest.low | 0];
+    });
+  }
+}
+
+function known<Kind extends Part>(parts: Map<string, Kind>, text: string, make: () => Kind): Kind {
+  const part = parts.get(text) ?? make();
+  parts.set(text, part);
+  return part;
+}
+
+/** What a member does without a message. */
+interface OwnActions {
+  readonly sync: Action;
+  readonly timeout: Action;
+  readonly crash: Action;
+  /** One for each that is still to come: every write is another. */
+  readonly proposals: readonly Action[];
+}
+
+function ownActions(id: NodeId, bounds: ExploreBounds): OwnActions {
+  const at = id - 1;
+  const action = (text: string, spends: Action['spends'], happen: (node: ExploredNode) => void): Action => ({
+    at,
+    text,
+    spends,
+    act(node) {
+      happen(node);
+      return node.work();
+    },
+  });
   return {
-    nodes: voters.map((id) => new ExploredNode(id, voters, bugs)),
-    network: [],
-    leaders: [],
-    committed: [],
-    spent: { timeouts: 0, proposals: 0, crashes: 0, duplicates: 0 },
+    sync: { at, text: `the disk of n${id} has what was written`, spends: null, act: (node) => node.sync() },
+    timeout: action(`n${id} campaigns`, 'timeouts', ({ raw }) => {
+      raw.campaign();
+    }),
+    crash: action(`n${id} loses power and starts again`, 'crashes', (node) => {
+      node.crash();
+    }),
+    proposals: Array.from({ length: bounds.proposals }, (_, i) =>
+      action(`a client writes to n${id}`, 'proposals', ({ raw }) => {
+        raw.propose(toBytes(fromText(`p${i + 1}`)));
+      }),
+    ),
   };
 }
 
-/** All that can happen next. Equal messages count once. */
-export function actionsIn({ nodes, network, spent }: ExploredState, bounds: ExploreBounds): Action[] {
-  const actions: Action[] = [];
-  const seen = new Set<string>();
-  network.forEach((each, message) => {
-    const text = JSON.stringify(each);
-    if (seen.has(text)) return;
-    seen.add(text);
-    actions.push({ kind: 'deliver', message });
-    if (spent.duplicates < bounds.duplicates) actions.push({ kind: 'duplicate', message });
-  });
-  nodes.forEach(({ writing, raw }, node) => {
-    if (writing !== null) actions.push({ kind: 'sync', node });
-    if (spent.timeouts < bounds.timeouts && raw.role !== 'leader') actions.push({ kind: 'timeout', node });
-    if (spent.proposals < bounds.proposals && raw.role === 'leader') actions.push({ kind: 'propose', node });
-    if (spent.crashes < bounds.crashes) actions.push({ kind: 'crash', node });
-  });
-  return actions;
-}
+// --- what must hold: the properties of the Raft paper's figure 3
 
-/** The world after an action; whatever the core throws comes through. */
-export function after(state: ExploredState, action: Action): ExploredState {
-  const { network } = state;
-  if ('message' in action) {
-    const message = network[action.message] as Message;
-    const stays = action.kind === 'duplicate';
-    const rest = stays ? network : network.filter((_, i) => i !== action.message);
-    const spent = stays ? { ...state.spent, duplicates: state.spent.duplicates + 1 } : state.spent;
-    return acted({ ...state, network: rest, spent }, message.to - 1, (node) => {
-      node.raw.step(message);
-      return node.work();
-    });
+/** What a step from a world with this past has broken: a sentence, or null. */
+function brokenBy({ before, member }: Step, past: Past, leaders: readonly number[]): string | null {
+  const { id, raw } = member.node;
+  if (raw.role === 'leader') {
+    const other = leaders[raw.term];
+    if (other !== id) return `election safety: n${String(other)} and n${id} lead in term ${raw.term}`;
+    const isNew = before.node.raw.role !== 'leader' || before.node.raw.term !== raw.term;
+    const lacks = past.committed.findIndex(
+      ({ entry, inTerm }, at) => inTerm < raw.term && member.log[at] !== entry,
+    );
+    if (isNew && lacks >= 0)
+      return `leader completeness: n${id} leads in term ${raw.term} without the committed entry ${lacks + firstIndex + 1}`;
   }
-  return acted({ ...state, spent: spentBy(state.spent, action.kind) }, action.node, (node) => {
-    if (action.kind === 'sync') return node.sync();
-    if (action.kind === 'crash') node.crash();
-    else if (action.kind === 'timeout') node.raw.campaign();
-    else node.raw.propose(toBytes(fromText(`p${state.spent.proposals + 1}`)));
-    return node.work();
-  });
-}
-
-function spentBy(spent: ExploreBounds, kind: Action['kind']): ExploreBounds {
-  if (kind === 'timeout') return { ...spent, timeouts: spent.timeouts + 1 };
-  if (kind === 'propose') return { ...spent, proposals: spent.proposals + 1 };
-  return kind === 'crash' ? { ...spent, crashes: spent.crashes + 1 } : spent;
-}
-
-function acted(
-  state: ExploredState,
-  at: number,
-  act: (node: ExploredNode) => readonly Message[],
-): ExploredState {
-  const node = (state.nodes[at] as ExploredNode).clone();
-  const sent = act(node);
-  const nodes = state.nodes.map((each, i) => (i === at ? node : each));
-  const leaders = [...state.leaders];
-  while (leaders.length <= node.raw.term) leaders.push(0);
-  if (node.raw.role === 'leader') leaders[node.raw.term] ||= node.id;
-  const known = node.raw.commitIndex - firstIndex;
-  const committed =
-    known <= state.committed.length ? state.committed : node.log().slice(0, known).map(entryText);
-  return { ...state, nodes, leaders, committed, network: [...state.network, ...sent] };
-}
-
-/** An action in words. */
-export function actionText(state: ExploredState, action: Action): string {
-  if ('message' in action) {
-    const { type, from, to, term } = state.network[action.message] as Message;
-    const again = action.kind === 'duplicate' ? ', and will arrive again' : '';
-    return `${messageTypeName(type)} of term ${term} from n${from} arrives at n${to}${again}`;
-  }
-  const name = `n${action.node + 1}`;
-  if (action.kind === 'sync') return `the disk of ${name} has what was written`;
-  if (action.kind === 'crash') return `${name} loses power and starts again`;
-  return action.kind === 'timeout' ? `${name} campaigns` : `a client writes to ${name}`;
-}
-
-/** The log begins behind this entry, which every member has. */
-const firstIndex = 1;
-
-const silent: Log = { enabled: () => false, line: () => undefined };
-/** Nobody's clock ticks here: elections begin when the search says so. */
-const fixed: Random = { below: () => 0 };
-
-/** One raft node with a disk: what was written is on it once it is synced, and what promises it leaves then. */
-class ExploredNode {
-  readonly id: NodeId;
-  raw: RawNode;
-  /** What a crash leaves. */
-  platter: { hardState: HardState; entries: readonly Entry[] };
-  /** Written, not synced; null if there is nothing. */
-  writing: Pick<Ready, 'hardState' | 'entries' | 'messagesAfterAppend'> | null = null;
-  private storage: MemoryStorage;
-  private readonly voters: readonly NodeId[];
-  private readonly bugs: BugSwitches;
-
-  constructor(id: NodeId, voters: readonly NodeId[], bugs: BugSwitches) {
-    this.id = id;
-    this.voters = voters;
-    this.bugs = bugs;
-    this.platter = { hardState: { term: 1, vote: 0 as NodeId, commit: firstIndex }, entries: [] };
-    [this.storage, this.raw] = this.boot();
-  }
-
-  private boot(): [MemoryStorage, RawNode] {
-    const storage = new MemoryStorage();
-    const confState = {
-      voters: this.voters,
-      learners: [],
-      votersOutgoing: [],
-      learnersNext: [],
-      autoLeave: false,
-    };
-    storage.applySnapshot({ data: new Uint8Array(), metadata: { index: firstIndex, term: 1, confState } });
-    storage.append(this.platter.entries);
-    storage.setHardState(this.platter.hardState);
-    const raw = new RawNode({
-      id: this.id,
-      storage,
-      appliedIndex: firstIndex,
-      electionTicks: 10,
-      heartbeatTicks: 1,
-      // One entry in a message, so that logs can match in part.
-      messageBytesMax: 0,
-      random: fixed,
-      log: silent,
-      bugs: this.bugs,
-    });
-    return [storage, raw];
-  }
-
-  clone(): ExploredNode {
-    return cloneState(this);
-  }
-
-  /** Takes what the node wants done, as far as it may be done now. Returns what it sends. */
-  work(): Message[] {
-    const sent: Message[] = [];
-    while (this.writing === null && this.raw.hasReady()) {
-      const ready = this.raw.ready();
-      sent.push(...ready.messages);
-      if (ready.hardState !== null) this.storage.setHardState(ready.hardState);
-      this.storage.append(ready.entries);
-      if (!ready.mustSync) {
-        this.persist(ready);
-        sent.push(...ready.messagesAfterAppend);
-        this.raw.advance();
-      } else if (this.bugs.has('respond-before-fsync')) {
-        // What the planted bug does in a member: everybody hears of it first, the disk later.
-        sent.push(...ready.messagesAfterAppend);
-        this.raw.advance();
-        this.writing = { hardState: ready.hardState, entries: ready.entries, messagesAfterAppend: [] };
-      } else this.writing = ready;
-    }
-    return sent;
-  }
-
-  /** The disk has it. Returns what may be sent now. */
-  sync(): Message[] {
-    const { writing } = this;
-    if (writing === null) return [];
-    this.persist(writing);
-    this.writing = null;
-    if (!this.bugs.has('respond-before-fsync')) this.raw.advance();
-    return [...writing.messagesAfterAppend, ...this.work()];
-  }
-
-  private persist({ hardState, entries }: Pick<Ready, 'hardState' | 'entries'>): void {
-    const [first] = entries;
-    const kept =
-      first === undefined
-        ? this.platter.entries
-        : this.platter.entries.filter(({ index }) => index < first.index);
-    this.platter = {
-      hardState: hardState ?? this.platter.hardState,
-      entries: first === undefined ? kept : [...kept, ...entries],
-    };
-  }
-
-  /** Power fails and comes back: what was not synced is lost. */
-  crash(): void {
-    this.writing = null;
-    [this.storage, this.raw] = this.boot();
-  }
-
-  /** Of the log as the node sees it now, what follows the first index. */
-  log(): readonly Entry[] {
-    const { unstable } = this.raw.raft.raftLog;
-    const stable = this.storage.entries(firstIndex + 1, this.storage.lastIndex() + 1, Infinity);
-    const below = Array.isArray(stable)
-      ? (stable as readonly Entry[]).filter(({ index }) => index < unstable.offset)
-      : [];
-    return [...below, ...unstable.entries];
-  }
-}
-
-/** What is wrong after an action that led from `before` to `state`: a sentence, or null. The properties of the Raft paper's figure 3. */
-export function brokenIn(before: ExploredState, state: ExploredState): string | null {
-  const logs = state.nodes.map((node) => node.log().map(entryText));
-  for (const [i, { raw, id }] of state.nodes.entries()) {
-    if (raw === before.nodes[i]?.raw) continue;
-    const log = logs[i] as string[];
-    if (raw.role === 'leader') {
-      const other = state.leaders[raw.term];
-      if (other !== id) return `election safety: n${String(other)} and n${id} lead in term ${raw.term}`;
-      const lacks = before.committed.findIndex((entry, at) => log[at] !== entry);
-      const isNew = before.nodes[i]?.raw.role !== 'leader' || before.nodes[i]?.raw.term !== raw.term;
-      if (isNew && lacks >= 0)
-        return `leader completeness: n${id} leads in term ${raw.term} without the committed entry ${lacks + firstIndex + 1}`;
-    }
-    const known = log.slice(0, raw.commitIndex - firstIndex);
-    const differs = known.findIndex((entry, at) => entry !== state.committed[at]);
-    if (differs >= 0)
-      return `state machine safety: n${id} takes another entry for committed at ${differs + firstIndex + 1} than was`;
-    const mismatch = logs.findIndex((other, j) => j !== i && !matches(log, other));
-    if (mismatch >= 0)
-      return `log matching: the logs of n${id} and n${mismatch + 1} have an equal entry, and differ before it`;
-  }
+  const differs = committedBy(member).findIndex(
+    (entry, at) => entry !== (past.committed[at]?.entry ?? entry),
+  );
+  if (differs >= 0)
+    return `state machine safety: n${id} takes another entry for committed at ${differs + firstIndex + 1} than was`;
   return null;
+}
+
+function committedBy({ log, node }: Member): readonly string[] {
+  return log.slice(0, node.raw.commitIndex - firstIndex);
 }
 
 /** If two logs have the same entry at an index, they are the same up to it. */
@@ -413,23 +500,6 @@ function matches(one: readonly string[], other: readonly string[]): boolean {
   return true;
 }
 
-/** New names of nodes: `names[id]`. */
-type Names = readonly number[];
-
-/**
- * One digest for all states that differ only in how members are numbered: the smallest over all numberings. Timers are left out, for
- * nobody's clock ticks.
- */
-export function canonicalDigest(state: ExploredState, numberings: readonly Names[]): string {
-  let least = '';
-  for (const names of numberings) {
-    const digest = new Digest();
-    digest.foldText(described(state, names));
-    if (least === '' || digest.text < least) least = digest.text;
-  }
-  return least;
-}
-
 /** All numberings of so many members; the first leaves every number as it is. */
 export function numberingsOf(members: number): Names[] {
   const permuted = (items: readonly number[]): number[][] =>
@@ -439,103 +509,4 @@ export function numberingsOf(members: number): Names[] {
           permuted(items.filter((other) => other !== item)).map((rest) => [item, ...rest]),
         );
   return permuted(Array.from({ length: members }, (_, i) => i + 1)).map((names) => [0, ...names]);
-}
-
-function described({ nodes, network, leaders, committed, spent }: ExploredState, names: Names): string {
-  const members = nodes.map((node) => [names[node.id], nodeText(node, names)] as const);
-  members.sort(([a = 0], [b = 0]) => a - b);
-  const messages = network.map((message) => messageText(message, names)).sort(compareStrings);
-  const terms = leaders.map((leader) => names[leader] ?? '-').join();
-  const budget = `${spent.timeouts} ${spent.proposals} ${spent.crashes} ${spent.duplicates}`;
-  return [...members.map(([, text]) => text), ...messages, terms, committed.join(), budget].join('\n');
-}
-
-function nodeText(node: ExploredNode, names: Names): string {
-  const { raft } = node.raw;
-  const name = (id: NodeId): number => names[id] ?? 0;
-  const byName = (entries: Iterable<readonly [NodeId, string]>): string =>
-    [...entries]
-      .map(([id, text]) => `${name(id)}:${text}`)
-      .sort(compareStrings)
-      .join(' ');
-  const { role } = raft;
-  let detail = '';
-  if (role.kind === 'follower') detail = String(name(role.leader));
-  else if (role.kind !== 'leader')
-    detail = byName([...role.votes].map(([id, granted]) => [id, String(granted)]));
-  else {
-    const progress = [...raft.progress].map(([id, each]): [NodeId, string] => {
-      const { match, next, sentCommit, state, flowPaused, inflights } = each;
-      return [id, `${match} ${next} ${sentCommit} ${state} ${String(flowPaused)} ${inflights.count}`];
-    });
-    detail = byName(progress);
-  }
-  const { committed, applied } = raft.raftLog;
-  const { writing, platter } = node;
-  const pending =
-    writing === null
-      ? ''
-      : `${hardStateText(writing.hardState, name)} ${logText(writing.entries)} ${writing.messagesAfterAppend
-          .map((each) => messageText(each, names))
-          .sort(compareStrings)
-          .join('/')}`;
-  return [
-    `${raft.term} ${name(raft.vote)} ${role.kind} ${detail} ${committed} ${applied}`,
-    logText(node.log()),
-    `${hardStateText(platter.hardState, name)} ${logText(platter.entries)}`,
-    pending,
-  ].join('|');
-}
-
-function hardStateText(state: HardState | null, name: (id: NodeId) => number): string {
-  return state === null ? '-' : `${state.term} ${name(state.vote)} ${state.commit}`;
-}
-
-function logText(entries: readonly Entry[]): string {
-  return entries.map(entryText).join();
-}
-
-function entryText({ term, data }: Entry): string {
-  return `${term}${data.length === 0 ? '' : `=${fromBytes(data)}`}`;
-}
-
-function messageText(message: Message, names: Names): string {
-  const { to, from, type, term, ...rest } = message;
-  const parts = Object.entries(rest).map(([key, value]) =>
-    key === 'entries' ? logText(value as readonly Entry[]) : `${key}${String(value)}`,
-  );
-  return `${names[from] ?? 0}>${names[to] ?? 0} ${type} ${term} ${parts.join(' ')}`;
-}
-
-/**
- * A deep copy of plain state: objects keep their prototypes, what is reached twice is copied once. Functions, byte arrays, what is frozen
- * and whatever has a `type` (messages, entries: they never change after they were made) are shared.
- */
-function cloneState<State>(state: State): State {
-  return cloned(state, new Map()) as State;
-}
-
-function cloned(value: unknown, copies: Map<object, unknown>): unknown {
-  if (typeof value !== 'object' || value === null || value instanceof Uint8Array || 'type' in value)
-    return value;
-  if (Object.isFrozen(value)) return value;
-  const known = copies.get(value);
-  if (known !== undefined) return known;
-  if (Array.isArray(value)) {
-    const copy: unknown[] = [];
-    copies.set(value, copy);
-    for (const item of value) copy.push(cloned(item, copies));
-    return copy;
-  }
-  if (value instanceof Map) {
-    const copy = new Map<unknown, unknown>();
-    copies.set(value, copy);
-    for (const [key, item] of value) copy.set(key, cloned(item, copies));
-    return copy;
-  }
-  if (value instanceof Set) return new Set<unknown>(value);
-  const copy = Object.create(Object.getPrototypeOf(value) as object | null) as Record<string, unknown>;
-  copies.set(value, copy);
-  for (const [key, item] of Object.entries(value)) copy[key] = cloned(item, copies);
-  return copy;
 }

@@ -11,17 +11,30 @@ import { Story, StoryError } from '../faults/story.ts';
 import { type AnyRequest, type AnyRun, limited, type System } from '../run/run.ts';
 import type { Observed, ScenarioCheck } from '../run/scenario.ts';
 import type { RunFile } from '../trace/codec.ts';
-import type { CheckResult, RunInfo, RunOptions, RunSummary, Verdict, Violation } from '../trace/run_info.ts';
+import type {
+  CheckResult,
+  Knobs,
+  RunInfo,
+  RunOptions,
+  RunSummary,
+  Verdict,
+  Violation,
+} from '../trace/run_info.ts';
 import { deterministic } from '../world/guard.ts';
+import { RandomStream } from '../world/random.ts';
 import { defaultLinks } from '../world/network.ts';
 import { withPrefix } from './client_actor.ts';
 import { Cluster, type SeenViolation } from './cluster.ts';
-import { finale, type Finale } from './finale.ts';
+import { conductGuarantees } from './conduct.ts';
+import { type Finale, finale } from './finale.ts';
 import { judgeHistory } from './history_verdict.ts';
 import { clientPrefix, type ImportedDirectory, recordOf } from './imported.ts';
 import { invariantGuarantees, type InvariantName, latentInvariants } from './invariants.ts';
+import { checkKnobs, drawKnobs } from './knobs.ts';
 import { violationGraceMs } from './limits.ts';
+import { Duties } from './liveness.ts';
 import type { Scenario } from './scenario.ts';
+import { Strikes } from './strikes.ts';
 
 /** A run of a cluster. */
 export interface RunRequest extends AnyRequest {
@@ -69,6 +82,16 @@ export function openRun(request: RunRequest): OpenRun {
     get nowNs() {
       return scheduler.nowNs;
     },
+    get nextNs() {
+      return scheduler.nextNs;
+    },
+    soFar() {
+      const violations = invariantViolations(cluster.violations);
+      return infoOf(run, request, {
+        verdict: { passed: violations.length === 0, checks: [], violations },
+        linearizations: [],
+      });
+    },
     stopNemesis: () => cluster.stopNemesis(),
     scheduleInterventions: (list) => cluster.scheduleInterventions(list),
     runUntil: (atNs) => deterministic(() => run.loadUntil(atNs, null)),
@@ -106,18 +129,21 @@ class Run {
 
   constructor(request: RunRequest) {
     const { scenario, seed } = request;
+    const worldSeed = `${scenario.name}/${seed}`;
+    const knobs = knobsOf(request, worldSeed);
     this.options = {
       members: request.members ?? scenario.members,
       clients: request.clients ?? scenario.clients,
       durationMs: request.durationMs ?? scenario.durationMs,
       ...(scenario.spares === undefined ? undefined : { spares: scenario.spares }),
       ...(request.load === undefined || request.load.length === 0 ? undefined : { load: request.load }),
+      ...(Object.keys(knobs).length === 0 ? undefined : { knobs }),
       bugs: [...(request.bugs ?? [])],
       ...(request.imported === undefined ? undefined : { imported: request.imported.map(recordOf) }),
       ...(request.source === undefined ? undefined : { source: request.source }),
     };
     this.cluster = new Cluster({
-      seed: `${scenario.name}/${seed}`,
+      seed: worldSeed,
       members: this.options.members,
       clients: this.options.clients,
       spares: scenario.spares ?? 0,
@@ -126,11 +152,13 @@ class Run {
       bugs: new Set(request.bugs ?? []),
       ...(request.imported === undefined ? undefined : { imported: request.imported }),
       member: scenario.member ?? {},
+      knobs,
     });
     if (request.interventions !== undefined) {
       const { machines, options } = this.cluster.world;
       checkInterventions(request.interventions, { machines, clients: options.clients });
     }
+    this.cluster.duties = new Duties(this.cluster);
     startAll(this.cluster, request, this.options);
   }
 
@@ -153,13 +181,22 @@ class Run {
   }
 }
 
+/** As asked for, else as the scenario says. */
+function knobsOf({ scenario, knobs: asked }: RunRequest, worldSeed: string): Knobs {
+  const knobs = asked ?? scenario.knobs ?? {};
+  if (knobs === 'drawn') return drawKnobs(new RandomStream(`${worldSeed}/knobs`), scenario.member ?? {});
+  checkKnobs(knobs);
+  return knobs;
+}
+
 function runUnguarded(request: RunRequest, onProgress: RunProgress | null): RunFile {
   return closed(new Run(request), request, onProgress);
 }
 
 /** The rest of a run, judged. */
-function closed(run: Run, { scenario, seed }: RunRequest, onProgress: RunProgress | null): RunFile {
-  const { cluster, options } = run;
+function closed(run: Run, request: RunRequest, onProgress: RunProgress | null): RunFile {
+  const { cluster } = run;
+  const { scenario } = request;
   run.loadUntil(Infinity, onProgress);
   const end = finale(cluster, scenario.windDownMs);
   const judged = judge(cluster, end, scenario);
@@ -171,13 +208,17 @@ function closed(run: Run, { scenario, seed }: RunRequest, onProgress: RunProgres
   for (const { events, sentence } of judged.verdict.violations) {
     if (events.length === 0) cluster.world.say('violation', sentence);
   }
-  const info: RunInfo = {
+  return { info: infoOf(run, request, judged), trace: cluster.world.trace };
+}
+
+function infoOf({ cluster, options }: Run, { scenario, seed }: RunRequest, judged: Judged): RunInfo {
+  return {
     build: version,
     scenario: scenario.name,
     sentence: scenario.sentence,
     seed,
     options,
-    interventions: cluster.interventions.record,
+    interventions: [...cluster.interventions.record],
     lanes: cluster.world.lanes(),
     verdict: judged.verdict,
     summary: summaryOf(cluster),
@@ -188,7 +229,6 @@ function closed(run: Run, { scenario, seed }: RunRequest, onProgress: RunProgres
     linearizations: judged.linearizations,
     digest: cluster.world.trace.digestText,
   };
-  return { info, trace: cluster.world.trace };
 }
 
 function startAll(
@@ -204,6 +244,11 @@ function startAll(
       throw new StoryError(`${name} is a story of at least ${membersMin} members, not of ${options.members}`);
     const sizes = { machines, clients: options.clients };
     cluster.startNemesis(scenario.nemesis(new Story(cluster, sizes, random.fork('nemesis'))));
+    if (scenario.strikes === true) {
+      const story = new Story(cluster, sizes, random.fork('strikes'));
+      const strikes = new Strikes(story, (script, delayNs) => cluster.startNemesis(script, delayNs));
+      cluster.world.onMoment = (moment, member) => strikes.pass(moment, member);
+    }
   } else {
     cluster.scheduleInterventions(interventions);
   }
@@ -289,13 +334,19 @@ function violationsOf({ name, violations }: ScenarioCheck): Violation[] {
   }));
 }
 
-function ownResult({ name, guarantee, detail, violations }: ScenarioCheck, exceeded: boolean): CheckResult {
+function ownResult(check: ScenarioCheck, exceeded: boolean): CheckResult {
+  const { name, guarantee, detail, violations, notPromised } = check;
+  if (notPromised !== undefined && violations.length === 0)
+    return { name, guarantee, status: 'not promised', detail: notPromised };
   const status = violations.length === 0 ? 'passed' : exceeded ? 'not promised' : 'violated';
   return { name, guarantee, detail, status };
 }
 
+/** What is lost comes first; who did something too early, or not in time, says why. */
 function invariantViolations(seen: readonly SeenViolation[]): Violation[] {
-  return seen.map(({ invariant, sentence, atNs, event }) => ({
+  const isReason = ({ invariant }: SeenViolation): boolean => invariant in conductGuarantees;
+  const inOrder = [...seen.filter((each) => !isReason(each)), ...seen.filter(isReason)];
+  return inOrder.map(({ invariant, sentence, atNs, event }) => ({
     check: invariantGuarantees[invariant].name,
     atNs,
     sentence,

@@ -1,13 +1,17 @@
 /** Scenarios of etcd: what they may set, what their clients' scripts are given, and by which facts their goals go. */
 import type { EtcdClient } from '../../core/client/api.ts';
+import type { MemberLimits } from '../../core/limits.ts';
 import type { V2Operation, V2Request } from '../checkers/v2/operation.ts';
 import type { AnyScenario, Goal } from '../run/scenario.ts';
+import type { Knobs } from '../trace/run_info.ts';
 import type { RandomStream } from '../world/random.ts';
 import type { Script } from '../world/script.ts';
 import type { V2WatchRequest, V2WatchStart } from './v2.ts';
 
 /** A scenario whose world is a cluster of etcd. */
 export interface Scenario extends AnyScenario<WorkloadClient, RunFacts> {
+  /** Beside its nemesis, faults follow what members do: see strikes.ts. Stories of the catalogue have them, but for calm ones. */
+  readonly strikes?: boolean;
   /**
    * The first of the spares has the first member's address, and so on: while a member is down, raft messages for it arrive at the
    * machine that takes its place, as soon as that runs.
@@ -15,22 +19,14 @@ export interface Scenario extends AnyScenario<WorkloadClient, RunFacts> {
   readonly sparesTakeOver?: boolean;
   /** Settings of every member. */
   readonly member?: MemberSettings;
+  /** Bounds of members and clients that are not etcd's own. `drawn`: half of the runs draw some from their seed. Absent: none. */
+  readonly knobs?: Knobs | 'drawn';
 }
 
-/** What of a member's configuration a scenario may choose; the rest is etcd's default. */
-export interface MemberSettings {
+/** What of a member's configuration a scenario may choose, all of its bounds among it (core/limits.ts); the rest is etcd's default. */
+export interface MemberSettings extends Partial<MemberLimits> {
   /** False: members stand for election without asking first whether they could win. */
   readonly preVote?: boolean;
-  /** Entries applied between two snapshots. */
-  readonly snapshotCount?: number;
-  /** Entries kept in memory behind a snapshot. */
-  readonly catchUpEntries?: number;
-  /** Bytes of entries in one append, and of committed entries that are applied in one go; 1: one entry at a time. */
-  readonly messageBytesMax?: number;
-  /** A file of the log that has grown to this size is followed by a new one. */
-  readonly walSegmentBytes?: number;
-  /** Stored revisions that one step of a compaction looks at. */
-  readonly compactionBatchLimit?: number;
   /** False: the membership may be changed at any time, also where that could cost the quorum. */
   readonly strictReconfiguration?: boolean;
   /** Database size in bytes above which writes are refused. */
@@ -78,6 +74,9 @@ export interface RunFacts {
   readonly snapshotsFoundAtBoot: number;
   /** Times that a watch went on on another stream. */
   readonly watchesResumed: number;
+  /** Hostile requests that members did, and that they refused. */
+  readonly hostileDone: number;
+  readonly hostileRefused: number;
 }
 
 export type Workload = (client: WorkloadClient) => Script;

@@ -116,6 +116,10 @@ export class WatchTransport {
   memberDown(member: number): void {
     for (const [id, stream] of this.streams) if (stream.member === member) this.break(id, stream);
   }
+
+  clientDown(client: number): void {
+    for (const [id, stream] of this.streams) if (stream.client === client) this.break(id, stream);
+  }
 }
 
 /** A question of one member to another, on its way there and back. */
@@ -138,8 +142,12 @@ export class PeerCallTransport {
   }
 
   call(to: number, cause: number, envelope: PeerCallEnvelope): void {
-    const { network, scheduler, trace } = this.world;
+    const { machines, network, scheduler, trace } = this.world;
     const { from, call } = envelope;
+    if (to > machines) {
+      this.fail(envelope);
+      return;
+    }
     const sendEvent = trace.add(Kind.peerCall, from, cause, to, trace.string(call.kind));
     const bytes = network.isNarrow(from, to) ? frameBytes(call) : 0;
     const passage = network.send(from, to, scheduler.nowNs, otherTraffic, bytes);

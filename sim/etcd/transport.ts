@@ -9,6 +9,7 @@ import type { ClientRequest, ClientResponse } from '../../core/api/rpcs.ts';
 import { assert } from '../../core/base/assert.ts';
 import { type ByteString, crc32c } from '../../core/base/bytes.ts';
 import type { RequestId } from '../../core/base/ids.ts';
+import { ProtobufError } from '../../core/base/protobuf.ts';
 import {
   type Message,
   messageCommit,
@@ -20,6 +21,7 @@ import {
   MessageType,
 } from '../../core/raft/message.ts';
 import { decodeMessage, encodeMessage } from '../../core/raft/wire.ts';
+import type { Forgery } from '../faults/fault.ts';
 import { dropReasons, Kind } from '../trace/kinds.ts';
 import { type DropReason, otherTraffic, rememberedMessages } from '../world/network.ts';
 import { snapshotTimeoutNs } from './limits.ts';
@@ -96,8 +98,10 @@ export class Transport {
    */
   sendMessage(from: number, cause: number, message: Message): void {
     const { world } = this;
-    const sendEvent = this.recordSend(from, cause, message, 0);
     const { to, type } = message;
+    // A client may add a member at an address where no machine is.
+    if (to > world.machines) return;
+    const sendEvent = this.recordSend(from, cause, message, 0);
     const narrow = world.network.isNarrow(from, to);
     const bytes = narrow ? encodeMessage(message).length : 0;
     const passage = world.network.send(from, to, world.scheduler.nowNs, type, bytes);
@@ -299,6 +303,23 @@ export class Transport {
     }
   }
 
+  /**
+   * Brings what a link delivered to any member. Of a message that is cut the receiver's reader gets what is left; as its frame said how long it
+   * is, the connection ends there, whatever was read.
+   */
+  forge(from: number, to: number, type: number, { last, reaches, percent }: Forgery): void {
+    const { scheduler } = this.world;
+    for (const { sendEvent, payload } of this.delivered.last(from, to, type, last)) {
+      if (percent === 100) {
+        scheduler.schedule(scheduler.nowNs, Ev.messageCopy, reaches, sendEvent, from, payload);
+        continue;
+      }
+      const whole = payload instanceof Uint8Array ? payload : encodeMessage(payload as Message);
+      refuseOrRead(whole.subarray(0, Math.floor((whole.length * percent) / 100)));
+      this.drop(reaches, sendEvent, from, type, 'corrupt');
+    }
+  }
+
   /** Sends on what a mended link had held back, in its order, as if it were sent now. */
   releaseHeld(held: readonly unknown[]): void {
     const { world } = this;
@@ -327,6 +348,15 @@ export class Transport {
 
 function messageOf(payload: unknown): Message {
   return payload instanceof Uint8Array ? decodeMessage(payload) : (payload as Message);
+}
+
+/** Anything but a ProtobufError would end the receiver. */
+function refuseOrRead(bytes: Uint8Array): void {
+  try {
+    decodeMessage(bytes);
+  } catch (error) {
+    if (!(error instanceof ProtobufError)) throw error;
+  }
 }
 
 /** A frame with a flipped bit. Its bytes are there only in wire mode; the checksum is the one that the sender computed. */

@@ -19,7 +19,6 @@ import type {
 } from '../checkers/v2/operation.ts';
 import { type Script, until } from '../world/script.ts';
 import { epochNs } from '../world/time.ts';
-import { clientTimeoutMs } from './limits.ts';
 
 /** Note topics: an operation that was asked for, and what was told of it. One that was never told of may have happened. */
 const v2Topics = { asked: 'v2-asked', told: 'v2-told' } as const;
@@ -27,6 +26,7 @@ const v2Topics = { asked: 'v2-asked', told: 'v2-told' } as const;
 /** The run, as far as it concerns these programs: its time, and where clients' notes are kept. */
 interface Notebook {
   readonly scheduler: { readonly nowNs: number };
+  knob(name: 'clientTimeoutMs'): number;
   noteOf(client: number, topic: string, data: unknown): void;
 }
 
@@ -57,7 +57,7 @@ export class V2Calls {
     world.noteOf(client, v2Topics.asked, { id, input, callNs, callSequence: ++this.sequence });
     if (!this.sender(member, id, storeRequest(input, callNs)))
       return this.tell(client, id, { status: 'fail' });
-    yield* until(() => this.answers.has(id), clientTimeoutMs);
+    yield* until(() => this.answers.has(id), world.knob('clientTimeoutMs'));
     const found = this.answers.get(id);
     if (found === undefined || (found.answer.kind !== 'event' && found.answer.kind !== 'error'))
       return { status: 'unknown' };

@@ -2,19 +2,16 @@
  * What everything in a run of a cluster shares: time, links, randomness, the trace, and what is known of the cluster as a whole. Endpoints are
  * numbered: members from 1, then machines that may join, then the clients. `Ev` is the list of all that can happen next.
  */
-import { errors } from '../../core/api/errors.ts';
 import type { ClientResponse } from '../../core/api/rpcs.ts';
 import type { BugSwitches } from '../../core/bugs.ts';
-import type { ClientNote } from '../run/scenario.ts';
-import { Kind } from '../trace/kinds.ts';
-import type { Lane } from '../trace/run_info.ts';
-import { Trace } from '../trace/trace.ts';
-import { type DropReason, type LinkParameters, VirtualNetwork } from '../world/network.ts';
-import { RandomStream } from '../world/random.ts';
-import { Scheduler } from '../world/time.ts';
+import { AnyWorld, ownEvents, WorldEvent } from '../run/world.ts';
+import type { Knobs } from '../trace/run_info.ts';
+import type { DropReason, LinkParameters } from '../world/network.ts';
+import { type KnobName, knobOf } from './knobs.ts';
 import type { ImportedDirectory } from './imported.ts';
 import { Invariants } from './invariants.ts';
 import type { MemberSettings, RunFacts } from './scenario.ts';
+import type { Moment } from './strikes.ts';
 import { V2Calls, V2Watches } from './v2.ts';
 
 export interface WorldOptions {
@@ -28,6 +25,7 @@ export interface WorldOptions {
   readonly links: LinkParameters;
   readonly bugs: BugSwitches;
   readonly member?: MemberSettings;
+  readonly knobs?: Knobs;
   /** Directories that the first members start on, instead of starting as new. */
   readonly imported?: readonly ImportedDirectory[];
 }
@@ -35,13 +33,8 @@ export interface WorldOptions {
 /** A quarter of all runs send every message through its wire encoding. */
 const wireModeShare = [1, 4] as const;
 
-/** An endpoint's number is also its lane in the trace, and lane 0 is the world's. */
-export class World {
+export class World extends AnyWorld {
   readonly options: WorldOptions;
-  readonly random: RandomStream;
-  readonly scheduler = new Scheduler();
-  readonly trace = new Trace();
-  readonly network: VirtualNetwork;
   readonly facts = new FactCounter();
   readonly invariants: Invariants;
   readonly roster: Roster;
@@ -49,28 +42,27 @@ export class World {
   readonly v2 = new V2Calls(this);
   readonly v2Watches = new V2Watches(this);
   readonly wireMode: boolean;
-  readonly reachedGoals = new Set<string>();
-  /** What the clients' scripts wrote down. */
-  readonly notes: ClientNote[] = [];
+  /** Told of what members do that makes them vulnerable. */
+  onMoment: (moment: Moment, member: number) => void = () => undefined;
 
   constructor(options: WorldOptions) {
+    const { seed, members, clients, spares = 0, links } = options;
+    super(seed, { machines: members + spares, clients }, links);
     this.options = options;
-    this.random = new RandomStream(`detcd/${options.seed}`);
     this.wireMode = this.random.fork('wire').chance(...wireModeShare);
-    this.network = new VirtualNetwork(
-      this.machines + options.clients,
-      options.links,
-      this.random,
-      (endpoint) => this.nameOf(endpoint),
-    );
-    const first = Array.from({ length: options.members }, (_, i) => i + 1);
+    const first = Array.from({ length: members }, (_, i) => i + 1);
     this.roster = new Roster(first);
     this.invariants = new Invariants(this.machines, (member) => this.nameOf(member));
   }
 
+  /** Where a knob stands. */
+  knob(name: KnobName): number {
+    return knobOf(this.options.knobs ?? {}, name);
+  }
+
   /** Members and those that may become members. */
   get machines(): number {
-    return this.options.members + (this.options.spares ?? 0);
+    return this.sizes.machines;
   }
 
   /** The machine that has a member's address when the member is down; 0: none. */
@@ -79,83 +71,37 @@ export class World {
     const machine = members + member;
     return sparesTakeOver && member <= members && machine <= this.machines ? machine : 0;
   }
-
-  nameOf(endpoint: number): string {
-    if (endpoint === 0) return 'world';
-    const { machines } = this;
-    return endpoint <= machines ? `n${endpoint}` : `c${endpoint - machines}`;
-  }
-
-  endpointOfClient(client: number): number {
-    return this.machines + client;
-  }
-
-  lanes(): Lane[] {
-    const lanes: Lane[] = [];
-    for (let id = 0; id <= this.machines + this.options.clients; id++) {
-      const kind = id === 0 ? 'world' : id <= this.machines ? 'member' : 'client';
-      lanes.push({ id, kind, name: this.nameOf(id) });
-    }
-    return lanes;
-  }
-
-  /** Leaves a row with a text on the world's lane. */
-  say(kind: 'intervene' | 'sometimes' | 'violation' | 'note', text: string, cause = -1): number {
-    return this.trace.add(Kind[kind], 0, cause, this.trace.string(text));
-  }
-
-  noteOf(client: number, topic: string, data: unknown): void {
-    this.notes.push({ client, ns: this.scheduler.nowNs, topic, data });
-    this.say('note', `c${client} ${topic} ${JSON.stringify(data)}`);
-  }
-
-  reached(goal: string): void {
-    if (this.reachedGoals.has(goal)) return;
-    this.reachedGoals.add(goal);
-    this.say('sometimes', goal);
-  }
 }
 
-/** What the scheduler's events mean: its `kind` column. The comments say what target, a, b and payload hold. */
+/** What the scheduler's events mean: those of every world, and the cluster's own. The comments say what target, a, b and payload hold. */
 export const Ev = {
-  /** target member, a token, b incarnation */
-  memberTimer: 0,
+  ...WorldEvent,
   /** target member, a trace index of the send, b sender, payload the message (or its bytes in wire mode) */
-  message: 1,
+  message: ownEvents,
   /** as `message`, a second copy */
-  messageCopy: 2,
-  /** target member, a sync id of its disk */
-  diskDone: 3,
+  messageCopy: ownEvents + 1,
   /** target member, a trace index of the send, payload RequestEnvelope */
-  request: 4,
+  request: ownEvents + 2,
   /** target client endpoint, a trace index of the send, b member, payload ResponseEnvelope */
-  response: 5,
-  /** target client endpoint, a token */
-  clientTimer: 6,
+  response: ownEvents + 3,
+  /** target client endpoint, a token, b which of its processes */
+  clientTimer: ownEvents + 4,
   /** target client endpoint, a number of the script's wait that is due */
-  clientWake: 7,
-  /** the nemesis' script is due */
-  nemesisWake: 8,
-  /** payload the recorded intervention */
-  intervention: 9,
-  /** target member, b incarnation: the process starts */
-  boot: 10,
-  /** target member, a trace index of the sync's end, payload SyncCompletion that a paused process has yet to hear of */
-  diskAnswer: 11,
+  clientWake: ownEvents + 5,
   /** target member, a trace index of the send, b sender, payload SnapshotEnvelope */
-  snapshot: 12,
+  snapshot: ownEvents + 6,
   /** target the sender, a receiver, b the sender's incarnation, payload whether it arrived */
-  snapshotSent: 13,
+  snapshotSent: ownEvents + 7,
   /** target member, a trace index of the send, b asker, payload PeerCallEnvelope */
-  peerCall: 14,
+  peerCall: ownEvents + 8,
   /** target the asker, a trace index of the send, b the asker's incarnation, payload PeerAnswerEnvelope */
-  peerAnswer: 15,
+  peerAnswer: ownEvents + 9,
   /** target member or client, payload StreamEnvelope */
-  stream: 16,
+  stream: ownEvents + 10,
   /** target client endpoint, a number of its reading pace: it reads the next answer of its streams */
-  clientTake: 17,
+  clientTake: ownEvents + 11,
   /** target the receiver, a trace index of the send, b sender, payload DamagedFrame */
-  corrupted: 18,
+  corrupted: ownEvents + 12,
 } as const;
 
 /** Who is in the cluster, as of the newest conf change that any member has applied. */
@@ -209,6 +155,8 @@ class FactCounter {
   snapshotsInstalled = 0;
   snapshotsFoundAtBoot = 0;
   watchesResumed = 0;
+  hostileDone = 0;
+  hostileRefused = 0;
   readonly operations = { ok: 0, fail: 0, unknown: 0 };
   /** Who stood for election in each term. */
   private readonly candidates = new Map<number, Set<number>>();
@@ -263,6 +211,8 @@ class FactCounter {
       snapshotsInstalled: this.snapshotsInstalled,
       snapshotsFoundAtBoot: this.snapshotsFoundAtBoot,
       watchesResumed: this.watchesResumed,
+      hostileDone: this.hostileDone,
+      hostileRefused: this.hostileRefused,
     };
   }
 }
@@ -287,12 +237,6 @@ export class AdminAnswers {
     const text = response.kind === 'error' ? response.message : 'ok';
     this.answers.set(call, text);
     return text;
-  }
-
-  /** Where users have to sign in, a read's answer is that nobody has: also that takes a quorum. */
-  readWasAnswered(call: number): boolean {
-    const answer = this.answer(call);
-    return answer === 'ok' || answer === errors.userEmpty.message;
   }
 
   /** Null as long as there is none; there may never be one. */

@@ -5,7 +5,7 @@
  */
 import { isBugId } from '../../core/bugs.ts';
 import { isRecord, ns, type RunSizes } from './fault.ts';
-import { fieldsOf, type Intervention, interventionKinds } from './intervention.ts';
+import { fieldsOf, type Intervention, type InterventionAction, interventionKinds } from './intervention.ts';
 
 /** A list of interventions that can't be applied to a run: a kind that is unknown, a field that is missing or wrong, a member that the run has not. */
 export class InterventionError extends Error {
@@ -31,6 +31,25 @@ export function checkInterventions(list: readonly unknown[], sizes: RunSizes): v
   list.forEach((entry, index) => {
     const fault = entryFault(entry, sizes);
     if (fault !== null) throw new InterventionError(index, `intervention ${index + 1}: ${fault}`);
+  });
+}
+
+/** What a file says was done to a run. Kinds that only a newer build knows are let through: they are shown, and refused where they would be done. */
+export function checkRecorded({
+  interventions,
+  options: { members, clients, spares = 0 },
+  messageTypes,
+}: {
+  /** Only runs of other systems than etcd have them. */
+  readonly messageTypes?: readonly string[];
+  readonly interventions: readonly Intervention[];
+  readonly options: { readonly members: number; readonly clients: number; readonly spares?: number };
+}): void {
+  const known = interventions.filter(({ kind }) => fieldsOf(kind) !== null);
+  checkInterventions(known, {
+    machines: members + spares,
+    clients,
+    clientsAreMachines: messageTypes !== undefined,
   });
 }
 
@@ -63,6 +82,18 @@ export function actionFault(
   if (extra === undefined) return null;
   const known = Object.keys(fields);
   return `${String(kind)}: has no field ${extra}; its fields are ${known.length === 0 ? 'none' : known.join(', ')}`;
+}
+
+/** What a row of a trace says was done; null if no run of any size could have done it. */
+export function actionIn(text: string): InterventionAction | null {
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch {
+    return null;
+  }
+  const fits = isRecord(value) && actionFault(value, { machines: Infinity, clients: Infinity }) === null;
+  return fits ? (value as unknown as InterventionAction) : null;
 }
 
 function shown(value: unknown): string {

@@ -1,6 +1,13 @@
 /**
- * What is done to clients: one reads its watch streams slowly, and one is asked for something beside its script. Such a call is judged like
- * every other. Clients are numbered from 1 here; on the network they come after all machines.
+ * What is done to clients, and what bad ones do to members. Clients are numbered from 1 here; on the network they come after all machines.
+ *
+ *     slowClient            reads its watch streams slowly, or not at all
+ *     call                  is asked for something beside its script; judged like every other call
+ *     hostile               sends requests that nobody sane would send
+ *     deafClient            asks on and reads no answer
+ *     vanish, comeBack      its process is gone in mid-call; a new one that knows nothing
+ *
+ * Nobody else may notice bad clients: they are judged by what the others get.
  */
 import {
   aClient,
@@ -21,6 +28,7 @@ import {
 const neverMs = 86_400_000;
 
 const slowClient = fault('slowClient', { client: aClient, takeEveryMs: integer(0) })({
+  needsEtcd: true,
   does: 'a client reads an answer of its watch streams only every so often (0: at once, as usual)',
   permits: (world, action) => world.client(action.client).takeEveryMs !== action.takeEveryMs,
   act: (world, action) => world.client(action.client).takeEvery(action.takeEveryMs),
@@ -185,6 +193,7 @@ function plainerCalls(request: ClientCall): ClientCall[] {
 }
 
 const call = fault('call', { client: aClient, request: clientCall })({
+  needsEtcd: true,
   does: 'a client is asked for something beside its script: a put, a get, a range, a delete, a lease (kept or not), a watch; with `via`, of one member and no other. Judged like every other call',
   isRequest: true,
   permits: (world, action) => world.client(action.client).permits(action.request),
@@ -206,4 +215,122 @@ const call = fault('call', { client: aClient, request: clientCall })({
   },
 });
 
-export const clientFaults = [slowClient, call] as const;
+// --- bad clients
+
+/** More at once would say nothing that a second fault does not. */
+const hostileMax = 1000;
+
+const hostile = fault('hostile', {
+  client: aClient,
+  first: integer(1),
+  count: integer(1, hostileMax),
+  asAdmin: optional(boolean),
+})({
+  needsEtcd: true,
+  does: 'a client sends requests, at once and without waiting, most of them hostile: what the API can carry and nobody sane would send (`sim/etcd/any_request.ts`). They are numbered, and a number is the same request in every run. `asAdmin`: also those by which an administrator may stop a cluster',
+  permits: (world, action) => !world.client(action.client).isGone,
+  act: (world, { client, first, count, asAdmin = false }, cause) =>
+    world.client(client).sendHostile(first, count, asAdmin, cause),
+  sentence: (action) => `c${action.client} sends hostile requests: ${numbersOf(action)}`,
+  flag: (actions) => ({
+    long: actions.map((each) => `c${each.client}: hostile requests ${numbersOf(each)}`).join('; '),
+    short: `hostile c${actions[0].client}`,
+  }),
+  /** Half of them, down to the one that does it. */
+  milder(action) {
+    const { first, count } = action;
+    const half = Math.floor(count / 2);
+    if (half === 0) return [];
+    return [
+      { ...action, count: half },
+      { ...action, first: first + half, count: count - half },
+    ];
+  },
+  line: ({ client, first, count, asAdmin }, literal) =>
+    `sendHostile(${client}, ${count}, ${literal({ first, asAdmin })})`,
+  verbs: {
+    /** A client sends so many requests that hurt, drawn anew unless `first` says which. */
+    sendHostile(
+      this: Nemesis,
+      client: number,
+      count: number,
+      which: { readonly first?: number; readonly asAdmin?: boolean } = {},
+    ): void {
+      const first = which.first ?? this.random.between(1, 1_000_000_000);
+      const asAdmin = which.asAdmin === undefined ? {} : { asAdmin: which.asAdmin };
+      this.intervene({ kind: 'hostile', client, first, count, ...asAdmin });
+    },
+  },
+  menu(target) {
+    if (target.kind !== 'client') return [];
+    const action = { kind: 'hostile', client: target.client, first: 1, count: 20 } as const;
+    return [['hostile', 'it sends 20 hostile requests', action]];
+  },
+});
+
+/** `7`, `7 to 9`. */
+function numbersOf({ first, count }: { readonly first: number; readonly count: number }): string {
+  return count === 1 ? String(first) : `${first} to ${first + count - 1}`;
+}
+
+const deafClient = fault('deafClient', { client: aClient, deaf: boolean })({
+  needsEtcd: true,
+  does: 'a client goes on asking and reads nothing that comes back, neither answers nor watch streams',
+  permits: (world, action) => world.client(action.client).isDeaf !== action.deaf,
+  act: (world, action) => world.client(action.client).setDeaf(action.deaf),
+  restores: ({ clients }) =>
+    clients
+      .filter(({ isDeaf }) => isDeaf)
+      .map(({ number }) => ({ kind: 'deafClient', client: number, deaf: false })),
+  sentence: ({ client, deaf }) =>
+    deaf ? `c${client} asks on and reads no answer` : `c${client} reads answers again`,
+  flag: ([{ client, deaf }]) =>
+    deaf
+      ? { long: `c${client} reads no answer`, short: `deaf c${client}` }
+      : { long: `c${client} reads answers again`, short: `c${client} reads` },
+  repairs: (action) => !action.deaf,
+  line: ({ client, deaf }) => `deafClient(${client}, ${deaf})`,
+  verbs: {
+    /** A client that asks on and reads nothing of what comes back; `false`: it reads again. */
+    deafClient(this: Nemesis, client: number, deaf = true): void {
+      this.intervene({ kind: 'deafClient', client, deaf });
+    },
+  },
+});
+
+const vanish = fault('vanish', { client: aClient })({
+  does: "a client's process is gone while a call is under way: nobody takes the answer, renews its leases or closes its watches. Only then it makes sense",
+  permits: (world, action) => world.client(action.client).busy && !world.client(action.client).isGone,
+  act: (world, action) => world.client(action.client).vanish(),
+  sentence: (action) => `c${action.client} vanishes in mid-call`,
+  flag: (actions) => {
+    const names = actions.map(({ client }) => `c${client}`).join(' ');
+    return { long: `${names} vanished in mid-call`, short: `${names} gone` };
+  },
+  line: (action) => `vanish(${action.client})`,
+  verbs: {
+    /** A client's process is gone, and its script with it. False if no call of its is under way: ask again. */
+    vanish(this: Nemesis, client: number): boolean {
+      return this.intervene({ kind: 'vanish', client });
+    },
+  },
+});
+
+const comeBack = fault('comeBack', { client: aClient })({
+  does: 'in the place of a client that vanished is a new process. It has no script, and knows nothing of the old one',
+  permits: (world, action) => world.client(action.client).isGone,
+  act: (world, action) => world.client(action.client).comeBack(),
+  restores: ({ clients }) =>
+    clients.filter(({ isGone }) => isGone).map(({ number }) => ({ kind: 'comeBack', client: number })),
+  sentence: (action) => `c${action.client} is there again, as a new process`,
+  flag: ([{ client }]) => ({ long: `c${client} is a new process`, short: `c${client} back` }),
+  repairs: () => true,
+  line: (action) => `comeBack(${action.client})`,
+  verbs: {
+    comeBack(this: Nemesis, client: number): void {
+      this.intervene({ kind: 'comeBack', client });
+    },
+  },
+});
+
+export const clientFaults = [slowClient, call, hostile, deafClient, vanish, comeBack] as const;

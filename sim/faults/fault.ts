@@ -30,6 +30,8 @@ export interface Fault<Kind extends string, Of extends Fields, Verbs> extends Fa
 
 /** Everything about a fault but its name and fields. Methods that are left out have nothing to say. */
 export interface FaultRules<Action, Verbs> {
+  /** It names what only etcd has: its calls, its messages, its failpoints. */
+  readonly needsEtcd?: true;
   /** What it does, for docs/FAULTS.md. */
   readonly does: string;
   /** Whether it makes sense now. A question: it changes nothing. */
@@ -75,6 +77,13 @@ export interface RunSizes {
   /** Members and spares. */
   readonly machines: number;
   readonly clients: number;
+  /** What can be done to members can be done to clients, by their numbers on the network. */
+  readonly clientsAreMachines?: boolean;
+}
+
+/** The highest number of a machine that can be crashed, paused and so on. */
+export function machinesIn({ machines, clients, clientsAreMachines = false }: RunSizes): number {
+  return clientsAreMachines ? machines + clients : machines;
 }
 
 export interface Field<Value> {
@@ -155,7 +164,7 @@ export function membersText({ machines }: RunSizes): string {
 
 export const aMember: Field<number> = {
   expects: (value, run) =>
-    isUpTo(value, run.machines) ? null : `the number of a member (${membersText(run)})`,
+    isUpTo(value, machinesIn(run)) ? null : `the number of a member (${membersText(run)})`,
   moved: (value, { endpoints }) => endpoints.get(value),
 };
 
@@ -167,7 +176,7 @@ function movedEnds(ends: readonly number[], { endpoints }: NewNumbers): readonly
 
 export const members: Field<readonly number[]> = {
   expects: (value, run) =>
-    Array.isArray(value) && value.every((each) => isUpTo(each, run.machines))
+    Array.isArray(value) && value.every((each) => isUpTo(each, machinesIn(run)))
       ? null
       : `a list of numbers of members (${membersText(run)})`,
   moved: movedEnds,
@@ -210,6 +219,8 @@ export interface FaultWorld {
   lose(held: readonly unknown[]): void;
   /** The last messages of a sort that this link delivered come once more. */
   repeat(from: number, to: number, sort: number, last: number): void;
+  /** The same at another member, or so many bytes of each. */
+  forge(from: number, to: number, sort: number, how: Forgery): void;
 
   /** Changes a disk: what the trace tells then has this cause, and the map of copies learns of it. */
   changeDisk(member: number, cause: number, change: (disk: VirtualDisk) => void): void;
@@ -270,6 +281,25 @@ export interface ClientMachine {
   takeEvery(ms: number): void;
   permits(call: unknown): boolean;
   ask(call: unknown, cause: number): void;
+  /** It reads no answer of any kind. */
+  readonly isDeaf: boolean;
+  setDeaf(deaf: boolean): void;
+  /** Sends the requests with these numbers, and waits for none of their answers. */
+  sendHostile(first: number, count: number, asAdmin: boolean, cause: number): void;
+  /** A call of its is under way. */
+  readonly busy: boolean;
+  /** Its process is gone. */
+  readonly isGone: boolean;
+  vanish(): void;
+  comeBack(): void;
+}
+
+export interface Forgery {
+  readonly last: number;
+  /** Who gets them. */
+  readonly reaches: number;
+  /** Of each message this share arrives, in percent. */
+  readonly percent: number;
 }
 
 /** Damage to the copies of these members. */

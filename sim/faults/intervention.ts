@@ -181,3 +181,8 @@ function renumberedOne(intervention: Intervention, to: NewNumbers): Intervention
   }
   return moved as Intervention;
 }
+
+/** Whether it makes no sense for other systems. `only` names types of raft's messages. */
+export function needsEtcd(action: InterventionAction): boolean {
+  return faultOf(action).needsEtcd === true || ('only' in action && action.only !== undefined);
+}

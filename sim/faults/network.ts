@@ -4,6 +4,7 @@
  *
  *     cut, hold             from now on, some or all sorts of messages    until `mend` or `heal`
  *     letThrough, repeat    once, now
+ *     forge                 once, now: somebody in the network brings what he recorded to whom he likes
  *     links, link           how they behave from now on                   until the next one; `link` with no settings ends its own
  *     clog                  nothing arrives for a time
  */
@@ -17,6 +18,7 @@ import {
   type TrafficSet,
 } from '../world/network.ts';
 import {
+  aMember,
   durationText,
   endpoints,
   fault,
@@ -265,6 +267,7 @@ const repeat = fault('repeat', {
   type: repeatable,
   last: integer(1, rememberedMessages),
 })({
+  needsEtcd: true,
   does: 'the last so many delivered messages of a type come once more, at once; a link remembers eight of each type. Not proposals and snapshots: they arrive once',
   act(world, action) {
     const type = messageTypeNames.indexOf(action.type);
@@ -289,6 +292,46 @@ const repeat = fault('repeat', {
       last = 1,
     ): void {
       this.intervene({ kind: 'repeat', from, to, type, last });
+    },
+  },
+});
+
+const forge = fault('forge', {
+  from: aMember,
+  to: aMember,
+  type: repeatable,
+  last: integer(1, rememberedMessages),
+  reaches: aMember,
+  percent: integer(1, 100),
+})({
+  needsEtcd: true,
+  does: "somebody in the members' network recorded the last so many messages of a type and brings them now to `reaches`, whole or only the first `percent` of their bytes. He records, repeats, redirects and cuts; he can't write one: members believe what a peer says, as etcd's do, and TLS is there so that nobody else says it",
+  act: (world, action) => world.forge(action.from, action.to, messageTypeNames.indexOf(action.type), action),
+  sentence({ from, to, type, last, reaches, percent: share }, nameOf) {
+    const what = `the last ${last === 1 ? '' : `${last} `}${type} from ${nameOf(from)} to ${nameOf(to)}`;
+    return `forge: ${what} ${last === 1 ? 'comes' : 'come'} to ${nameOf(reaches)}${share === 100 ? '' : `, cut to ${share} %`}`;
+  },
+  flag: ([{ from, to, type, reaches, percent: share }]) => ({
+    long: `forged: ${type} n${from} \u2192 n${to} comes to n${reaches}${share === 100 ? '' : `, cut to ${share} %`}`,
+    short: `forged ${type}`,
+  }),
+  milder: (action) => [
+    ...(action.last === 1 ? [] : [{ ...action, last: 1 }]),
+    ...(action.percent === 100 ? [] : [{ ...action, percent: 100 }]),
+  ],
+  line: ({ from, to, type, last, reaches, percent: share }, literal) =>
+    `forge(${from}, ${to}, ${literal(type)}, ${literal({ last, reaches, percent: share })})`,
+  verbs: {
+    /** What `from` sent to `to` comes once more: to whom it was for or to somebody else, whole or cut. */
+    forge(
+      this: Nemesis,
+      from: number,
+      to: number,
+      type: MessageTypeName,
+      how: { readonly last?: number; readonly reaches?: number; readonly percent?: number } = {},
+    ): void {
+      const { last = 1, reaches = to, percent: share = 100 } = how;
+      this.intervene({ kind: 'forge', from, to, type, last, reaches, percent: share });
     },
   },
 });
@@ -560,4 +603,4 @@ const clog = fault('clog', { from: endpoints, to: endpoints, forNs: ns })({
       : [],
 });
 
-export const networkFaults = [cut, hold, letThrough, repeat, mend, heal, links, link, clog] as const;
+export const networkFaults = [cut, hold, letThrough, repeat, forge, mend, heal, links, link, clog] as const;

@@ -167,6 +167,7 @@ const stop = fault('stop', { member: aMember })({
 });
 
 const failpoint = fault('failpoint', { member: aMember, site: aText, skip: integer(0) })({
+  needsEtcd: true,
   does: 'the process ends, with power lost, at its next pass of a place but so many',
   permits: (world, action) => world.hasFailpoint(action.site),
   act: (world, action) => world.machine(action.member).failpoints.arm(action.site, action.skip),
@@ -191,6 +192,7 @@ const failpoint = fault('failpoint', { member: aMember, site: aText, skip: integ
 });
 
 const disarm = fault('disarm', { member: aMember })({
+  needsEtcd: true,
   does: 'what is armed of a member and has not ended it does not any more',
   permits: (world, action) => world.machine(action.member).failpoints.isArmed,
   act: (world, action) => world.machine(action.member).failpoints.disarm(),
@@ -216,6 +218,7 @@ const admin = fault('admin', {
   request: oneOf(...(Object.keys(requests) as (keyof typeof requests)[])),
   member: aMember,
 })({
+  needsEtcd: true,
   does: 'a member is asked to change the cluster',
   permits: (world, action) => world.machine(action.via).serves,
   act: (world, action, cause) => world.changeCluster(action.via, action.request, action.member, cause),
@@ -239,6 +242,7 @@ const bug: Field<string> = {
 };
 
 const switchBug = fault('switchBug', { member: aMember, bug, on: boolean })({
+  needsEtcd: true,
   does: "from its next start on a member's program has a planted bug, or has it no more: another version",
   permits: (world, action) => world.machine(action.member).hasBug(action.bug) !== action.on,
   act: (world, action) => world.machine(action.member).switchBug(action.bug, action.on),

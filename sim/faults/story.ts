@@ -15,6 +15,7 @@ import {
   type ClusterRequest,
   type DiskView,
   isUpTo,
+  machinesIn,
   membersText,
   type Nemesis,
   type RunSizes,
@@ -105,7 +106,7 @@ export class Story extends WithVerbs implements Nemesis {
 
   /** The member, if the run has it: says to a story's author what is wrong with a number, before the world stumbles over it. */
   private checked(member: number): number {
-    if (isUpTo(member, this.sizes.machines)) return member;
+    if (isUpTo(member, machinesIn(this.sizes))) return member;
     const none = member === 0 ? '; leader() and untilLeader() give 0 when nobody leads' : '';
     throw new StoryError(`there is no member ${String(member)}: ${membersText(this.sizes)}${none}`);
   }

@@ -7,7 +7,7 @@
  */
 import type { Intervention } from '../faults/intervention.ts';
 import type { RunFile } from '../trace/codec.ts';
-import type { ClientLoad, KeptOperations, ScenarioSource } from '../trace/run_info.ts';
+import type { ClientLoad, KeptOperations, Knobs, RunInfo, ScenarioSource } from '../trace/run_info.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { DiskImage } from '../world/disk/image.ts';
 import type { Script, Wait } from '../world/script.ts';
@@ -25,6 +25,8 @@ export interface AnyRequest {
   readonly scenario: {
     readonly members: number;
     readonly spares?: number;
+    /** Of Node programs, by their names. They find each other by these, so none can be left out. */
+    readonly machines?: object;
     readonly durationMs: number;
   };
   readonly seed: string;
@@ -37,6 +39,8 @@ export interface AnyRequest {
   readonly interventions?: readonly Intervention[];
   /** What is left of the clients' load. Absent: all. */
   readonly load?: readonly ClientLoad[];
+  /** Bounds that are turned, instead of what the scenario says or the seed draws; {}: none. */
+  readonly knobs?: Knobs;
   /** Where a scenario comes from that is not of the catalogue. It changes nothing; it is recorded. */
   readonly source?: ScenarioSource;
 }
@@ -48,6 +52,10 @@ export interface AnyRun {
   readonly history: History;
   readonly disks: readonly { readonly usedSpaceBytes: number; settle(): void }[];
   readonly nowNs: number;
+  /** The time of the next event. */
+  readonly nextNs: number;
+  /** What its file would say until now, without the checks that only the end can make. */
+  soFar(): RunInfo;
   /** What was done to the world until now. */
   readonly interventions: readonly Intervention[];
   /** Goes on to this virtual time, every event of that time included; not beyond the end of the load. Returns the time it got to. */
@@ -102,5 +110,5 @@ export function* limited(script: Script, operations: readonly KeptOperations[], 
 }
 
 function isOperation({ kind }: Wait): boolean {
-  return kind === 'call' || kind === 'request';
+  return kind === 'call' || kind === 'request' || kind === 'ask';
 }

@@ -68,6 +68,8 @@ export interface ScenarioCheck {
   /** How much was looked at. */
   readonly detail: string;
   readonly violations: readonly { readonly sentence: string; readonly atNs: number }[];
+  /** What got lost though nobody promised it would not, in a sentence: the run passes, and says so. */
+  readonly notPromised?: string;
 }
 
 /** What a scenario from outside must be, field by field, for whoever wrote it without types. */
@@ -89,6 +91,16 @@ const fields: readonly (readonly [name: string, expected: string, holds: (value:
   ['workload', 'a function', isFunction],
   ['nemesis', 'a function', isFunction],
   ['sometimes', 'a list of { goal, when }', (value) => Array.isArray(value) && value.every(isGoal)],
+  [
+    'model',
+    'an object with initial and step, or absent',
+    (value) => value === undefined || isFunction((value as { step?: unknown } | null)?.step),
+  ],
+  [
+    'consistency',
+    "'linearizable', 'sequential', or absent",
+    (value) => value === undefined || value === 'linearizable' || value === 'sequential',
+  ],
   ['judge', 'a function, or absent', (value) => value === undefined || isFunction(value)],
   [
     'windDownMs',
@@ -105,7 +117,12 @@ export function checkScenario(value: unknown): string | null {
   for (const [name, expected, holds] of fields) {
     if (!holds(record[name])) return `expected \`${name}\` to be ${expected}, found ${shown(record[name])}.`;
   }
-  return null;
+  const waiting = ['workload', 'nemesis'].find((name) =>
+    Object.prototype.toString.call(record[name]).includes('Async'),
+  );
+  return waiting === undefined
+    ? null
+    : `expected \`${waiting}\` to be a function* that waits by yield*, found an asynchronous one.`;
 }
 
 function isWhole(low: number, high: number): (value: unknown) => boolean {

@@ -6,7 +6,7 @@ import { assert } from '../../core/base/assert.ts';
 import type { Intervention } from '../faults/intervention.ts';
 import type { AnyRequest, System } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
-import type { ClientLoad, RunInfo, Violation } from '../trace/run_info.ts';
+import type { ClientLoad, Knobs, RunInfo, Violation } from '../trace/run_info.ts';
 import { DeterminismError } from '../world/guard.ts';
 import { signatureOf } from './swarm.ts';
 
@@ -18,11 +18,13 @@ export interface ShrinkCase {
   readonly interventions: readonly Intervention[];
   /** One entry per client that does not do everything, by number. */
   readonly load: readonly ClientLoad[];
+  /** Bounds that are not the standard ones. */
+  readonly knobs: Knobs;
 }
 
 export function caseOf({ options, interventions }: RunInfo): ShrinkCase {
-  const { members, clients, durationMs, load } = options;
-  return { members, clients, durationMs, interventions, load: load ?? [] };
+  const { members, clients, durationMs, load, knobs } = options;
+  return { members, clients, durationMs, interventions, load: load ?? [], knobs: knobs ?? {} };
 }
 
 /** The run that a case is, of the same scenario and seed as `base`. */

@@ -3,6 +3,7 @@
  *
  *     time            the load ends earlier
  *     words           notes and goals go, which change nothing
+ *     knobs           bounds that are not the standard ones become so
  *     members         one fewer, and the others move up
  *     interventions   chunks of the list, then single ones, then pairs (a crash with its restart)
  *     clients         whole ones, then what they do: from the end, then one by one
@@ -91,8 +92,9 @@ function failing(
   check: string | undefined,
 ): { file: RunFile; violation: Violation } {
   const first = system.run(request);
-  const { violations } = first.info.verdict;
-  if (violations.length === 0) throw new ShrinkError('the run passes: there is no violation to keep');
+  const { violations, passed } = first.info.verdict;
+  if (violations.length === 0)
+    throw new ShrinkError(`the run ${passed ? 'passes' : 'is undecided'}: there is no violation to keep`);
   const violation = violations.find((each) => check === undefined || each.check === check);
   if (violation === undefined) {
     const names = [...new Set(violations.map((each) => each.check))].join(', ');
@@ -110,6 +112,7 @@ function passesFor(request: AnyRequest, machines: Machines): readonly Pass[] {
   const passes: Pass[] = [
     { name: 'time', run: shortenRun },
     { name: 'words', run: removeWords },
+    { name: 'knobs', run: turnKnobsBack },
     // Early, as long as there is enough going on for the violation to come at another moment.
     { name: 'members', run: (search) => removeMembers(search, machines) },
     { name: 'interventions', run: removeInterventions },
@@ -123,6 +126,8 @@ function passesFor(request: AnyRequest, machines: Machines): readonly Pass[] {
     { name: 'parameters', run: simplifyActions },
     { name: 'clients', run: (search) => removeIdleClients(search, machines) },
   ];
+  if (request.scenario.machines !== undefined)
+    return passes.filter(({ name }) => !['members', 'clients', 'operations'].includes(name));
   // Who runs on which imported directory is given.
   return request.imported === undefined ? passes : passes.filter(({ name }) => name !== 'members');
 }
@@ -149,6 +154,13 @@ function runPasses(search: Search, passes: readonly Pass[]): boolean {
 function removeWords(search: Search): void {
   const interventions = search.current.interventions.filter((each) => !isWord(each));
   search.attempt({ ...search.current, interventions });
+}
+
+/** Bounds become the standard ones: all at once, then in parts, then one by one. */
+function turnKnobsBack(search: Search): void {
+  removeChunks(Object.entries(search.current.knobs), (rests) =>
+    keepCase(search, rests, (rest) => ({ ...search.current, knobs: Object.fromEntries(rest) })),
+  );
 }
 
 function removeInterventions(search: Search): void {
@@ -356,14 +368,15 @@ function roundNs(ns: number, unitNs: number): number {
 function removeClients(search: Search): void {
   removeChunks(activeClients(search.current), (rests) => {
     const { current } = search;
-    return keepLoad(search, rests, (rest) => {
+    return keepCase(search, rests, (rest) => {
       const gone = activeClients(current).filter((client) => !rest.includes(client));
       return gone.reduce((from, client) => withLoad(from, client, []), current);
     });
   });
 }
 
-function keepLoad<Item>(
+/** `caseWith`: the case of which this is left. */
+function keepCase<Item>(
   search: Search,
   rests: Iterable<readonly Item[]>,
   caseWith: (rest: readonly Item[]) => ShrinkCase,
@@ -390,7 +403,7 @@ function removeOperations(search: Search): void {
     if (search.over) return;
     removeChunks(keptOperations(search, client), (rests) => {
       const { current } = search;
-      return keepLoad(search, rests, (rest) => withLoad(current, client, rangesOf(rest)));
+      return keepCase(search, rests, (rest) => withLoad(current, client, rangesOf(rest)));
     });
   }
 }

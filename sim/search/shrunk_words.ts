@@ -7,21 +7,26 @@ import { finalKey } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { argument, type KindName } from '../trace/kinds.ts';
 import { eventsOfKind } from '../trace/trace.ts';
+import { knobText } from '../trace/moment_text.ts';
 import type { ShrinkCase } from './candidates.ts';
 
 /** Of more than this, only what each client does how often is told. */
 const callsShownMax = 12;
 
-export function leftInWords(file: RunFile, { interventions }: ShrinkCase): string[] {
+export function leftInWords(file: RunFile, { interventions, knobs }: ShrinkCase): string[] {
   const { lanes } = file.info;
   const nameOf: NameOf = (endpoint) => lanes[endpoint]?.name ?? `endpoint ${endpoint}`;
   const faults = interventions
     .filter((each) => !isWord(each))
     .map((each) => ({ atNs: each.atNs, line: interventionLine(each, nameOf) }));
+  // What a program asks is its own affair: none of it can be left out.
+  if (file.info.options.programs === true) return faults.map(({ line }) => line);
   const calls = [...loadCalls(file), ...watchesOpened(file)];
   const isLittle = calls.length <= callsShownMax;
   const shown = isLittle ? calls.map((call) => ({ ...call, line: callLine(call) })) : [];
-  const lines = [...faults, ...shown].sort((a, b) => a.atNs - b.atNs).map(({ line }) => line);
+  const timed = [...faults, ...shown].sort((a, b) => a.atNs - b.atNs).map(({ line }) => line);
+  const turned = knobText(knobs);
+  const lines = turned === '' ? timed : [`all the time  ${turned}`, ...timed];
   return isLittle ? lines : [...lines, ...countedByClient(calls)];
 }
 

@@ -3,7 +3,7 @@
  * clients' operations as slices, messages as arrows, fsyncs as spans, faults and violations as marks across all.
  */
 import { messageTypeNames } from '../faults/message_types.ts';
-import { argument, Kind, roleNames, statusNames } from './kinds.ts';
+import { argument, Kind, ownMessageTypes, roleNames, statusNames } from './kinds.ts';
 import type { RecordedEvents, RecordedRun } from './run_info.ts';
 
 /** Threads of a member's process. Clients have one per history process. */
@@ -35,8 +35,10 @@ class Writer {
   private readonly lines: string[] = [];
   private readonly roles = new Map<number, OpenSlice>();
   private readonly returns: Int32Array;
+  private readonly ownTypes: readonly string[];
 
-  constructor(trace: RecordedEvents) {
+  constructor(trace: RecordedEvents, ownTypes: readonly string[]) {
+    this.ownTypes = ownTypes;
     this.trace = trace;
     this.returns = new Int32Array(trace.length).fill(-1);
     for (let event = 0; event < trace.length; event++) {
@@ -139,7 +141,9 @@ class Writer {
     const { trace } = this;
     const kind = trace.kinds[send];
     if (kind === undefined) return 'message';
-    if (kind === Kind.send) return messageTypeNames[trace.arg(send, sendType)] ?? 'message';
+    const type = trace.arg(send, sendType);
+    const own = this.ownTypes[type - ownMessageTypes.first];
+    if (kind === Kind.send) return messageTypeNames[type] ?? own ?? 'message';
     return kind === Kind.requestSend ? 'request' : 'response';
   }
 
@@ -174,7 +178,7 @@ export function* chromeTrace({ info, trace }: RecordedRun): Generator<string, vo
   const otherData = JSON.stringify({ build, scenario, seed, digest });
   yield `{"displayTimeUnit":"ns","otherData":${otherData},"traceEvents":[\n`;
   const lastNs = trace.length === 0 ? 0 : (trace.timesNs[trace.length - 1] as number);
-  const writer = new Writer(trace);
+  const writer = new Writer(trace, info.messageTypes ?? []);
   for (const { id, name, kind } of info.lanes) writer.name(id, name, kind === 'member');
   let separator = '';
   const piece = (): string => {

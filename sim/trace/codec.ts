@@ -13,15 +13,17 @@
 import { assert } from '../../core/base/assert.ts';
 import { crc32c, fromBytes, fromText, toBytes, toText } from '../../core/base/bytes.ts';
 import { arityOfKind, kindSchemas, traceVersion } from './kinds.ts';
-import type { RecordedEvents, RecordedRun, RunInfo } from './run_info.ts';
+import { parsedJson } from '../../sim/trace/outside.ts';
+import {
+  checkedInfo,
+  type RecordedEvents,
+  type RecordedRun,
+  type RunInfo,
+  TraceFormatError,
+} from './run_info.ts';
 import { Digest, digestOfParts, Trace } from './trace.ts';
 
 const magic = 'detcdtrc';
-
-/** A trace file that can't be read: says what was expected and what was found. Callers add the file's name. */
-export class TraceFormatError extends Error {
-  override readonly name = 'TraceFormatError';
-}
 
 export interface RunFile {
   readonly info: RunInfo;
@@ -127,8 +129,7 @@ function encodeStrings(trace: RecordedEvents): Uint8Array {
 
 /** Reads a file back and checks its digest against its rows. Throws TraceFormatError. */
 export function decodeRunFile(bytes: Uint8Array): RunFile {
-  const { info: found, columns } = decodeColumns(bytes, false);
-  const info = checkedInfo(found);
+  const { info, columns } = decodeColumns(bytes, false);
   const trace = traceOf(columns);
   checkDigest(info, trace.digestText);
   return { info, trace };
@@ -140,7 +141,7 @@ export function decodeColumns(
   verify = true,
 ): { readonly info: RunInfo; readonly columns: TraceColumns } {
   const sections = readSections(bytes);
-  const info = parsedInfo(sections[0] as Uint8Array) as RunInfo;
+  const info = readInfo(sections[0] as Uint8Array);
   const columns = readColumns(sections);
   if (verify) checkDigest(info, digestOf(columns));
   return { info, columns };
@@ -205,24 +206,14 @@ function readU32(bytes: Uint8Array, at: number, name: string): number {
   return (a | (b << 8) | (c << 16) | (d << 24)) >>> 0;
 }
 
-/** A run info with everything that no reader can do without. Throws TraceFormatError. */
-export function checkedInfo(info: unknown): RunInfo {
-  const known: Readonly<Record<string, unknown>> = Object(info);
-  for (const name of infoFields) {
-    if (known[name] === undefined)
-      throw new TraceFormatError(`expected the run info to have "${name}", found none`);
-  }
-  return info as RunInfo;
-}
-
-const infoFields = ['scenario', 'seed', 'options', 'interventions', 'lanes', 'verdict', 'summary', 'digest'];
-
-function parsedInfo(bytes: Uint8Array): unknown {
+function readInfo(bytes: Uint8Array): RunInfo {
+  let value: unknown;
   try {
-    return JSON.parse(toText(fromBytes(bytes)));
+    value = parsedJson(toText(fromBytes(bytes)));
   } catch {
     throw new TraceFormatError('expected the run info to be JSON');
   }
+  return checkedInfo(value);
 }
 
 /** Of the sections, those before the arguments: run info, kinds, lanes, times, causes. */
@@ -238,6 +229,7 @@ function readColumns(sections: readonly Uint8Array[]): TraceColumns {
   ];
   const kinds = kindBytes.slice();
   const counts = countKinds(kinds);
+  checkSizes(sections, kinds.length, counts);
   const length = kinds.length;
   const timesNs = new Float64Array(length);
   const causes = new Int32Array(length);
@@ -252,10 +244,27 @@ function readColumns(sections: readonly Uint8Array[]): TraceColumns {
     nowNs += timesNs[i] as number;
     timesNs[i] = nowNs;
     const distance = causes[i] as number;
+    if (distance < 0 || distance > i)
+      throw new TraceFormatError(`expected the cause of event ${i} to be before it, found another`);
     causes[i] = distance === 0 ? -1 : i - distance;
   }
+  if (nowNs > Number.MAX_SAFE_INTEGER)
+    throw new TraceFormatError(`expected times below 2^53 ns, found ${nowNs}`);
   const texts = readTexts(sections.at(-1) as Uint8Array);
   return { timesNs, kinds, lanes, causes, ...readArguments(sections, kinds, counts), ...texts };
+}
+
+/** A number takes a byte at least: before memory is taken for as many as there should be, it is seen that they can be there. */
+function checkSizes(sections: readonly Uint8Array[], length: number, counts: Uint32Array): void {
+  const ofKinds = kindSchemas.flatMap(({ args }, kind) => args.map(() => counts[kind] as number));
+  const expected = [0, length, length, length, length, ...ofKinds, 1];
+  expected.forEach((numbers, at) => {
+    const found = (sections[at] as Uint8Array).length;
+    if (found < numbers)
+      throw new TraceFormatError(
+        `expected ${numbers} numbers in section "${sectionNames[at]}", found ${found} bytes`,
+      );
+  });
 }
 
 function countKinds(kinds: Uint8Array): Uint32Array {
@@ -361,6 +370,7 @@ function checkNumber(byte: number, scale: number): void {
 
 function checkEnd(at: number, end: number): void {
   if (at > end) throw new TraceFormatError('a column ends inside a number');
+  if (at < end) throw new TraceFormatError('a column holds more numbers than there are events');
 }
 
 function readTexts(bytes: Uint8Array): Pick<TraceColumns, 'textEnds' | 'textBytes'> {

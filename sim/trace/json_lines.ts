@@ -2,10 +2,18 @@
  * A run as JSON lines, for other people's programs: a head, then a line per event with its arguments by name. Nothing is lost: read back
  * (`readJsonLines`) it is the same run, to the digest. See docs/TRACE.md.
  */
+import { printable } from '../../core/base/bytes.ts';
 import { messageTypeNames } from '../faults/message_types.ts';
-import { checkedInfo, type RunFile, TraceFormatError } from './codec.ts';
+import type { RunFile } from './codec.ts';
 import { argumentNames, Kind, kindSchemas, textArguments } from './kinds.ts';
-import type { RecordedEvents, RecordedRun, RunInfo } from './run_info.ts';
+import { parsedJson } from '../../sim/trace/outside.ts';
+import {
+  checkedInfo,
+  type RecordedEvents,
+  type RecordedRun,
+  type RunInfo,
+  TraceFormatError,
+} from './run_info.ts';
 import { Trace } from './trace.ts';
 
 /** Arguments whose numbers stand for names. */
@@ -119,6 +127,8 @@ function readerOf(name: string): ArgumentReader['read'] {
   };
 }
 
+const kindNumbers: ReadonlyMap<unknown, number> = new Map(Object.entries(Kind));
+
 /** Takes a file of JSON lines line by line, and gives the run in the end. Every failure is a TraceFormatError that names the line. */
 export class JsonLinesReader {
   private readonly trace = new Trace();
@@ -154,7 +164,7 @@ export class JsonLinesReader {
   private parsed(text: string): Readonly<Record<string, unknown>> {
     let value: unknown;
     try {
-      value = JSON.parse(text);
+      value = parsedJson(text);
     } catch {
       throw this.wrong('a JSON object', text);
     }
@@ -167,7 +177,6 @@ export class JsonLinesReader {
     if (head.format !== linesFormat) throw this.wrong(`a head with "format": "${linesFormat}"`, head.format);
     if (head.version !== linesVersion) throw this.wrong(`"version": ${linesVersion}`, head.version);
     this.info = checkedInfo(head.info);
-    if (!Array.isArray(this.info.lanes)) throw this.wrong('a list "lanes" in the run info', this.info.lanes);
     for (const [lane, { name }] of this.info.lanes.entries()) this.lanes.set(name, lane);
     if (head.texts === undefined) return;
     if (!Array.isArray(head.texts)) throw this.wrong('a list "texts"', head.texts);
@@ -176,16 +185,16 @@ export class JsonLinesReader {
 
   private takeEvent(value: Readonly<Record<string, unknown>>): void {
     const { trace } = this;
-    const kind = Kind[value['kind'] as keyof typeof Kind] as number | undefined;
+    const kind = kindNumbers.get(value['kind']);
     if (kind === undefined) throw this.wrong('"kind" to be one that this build knows', value['kind']);
     const lane = this.lanes.get(value['lane']) ?? value['lane'];
-    if (typeof lane !== 'number') throw this.wrong('"lane" to be one of the run info', value['lane']);
+    if (!isWhole(lane, 0, lanesMax)) throw this.wrong('"lane" to be one of the run info', value['lane']);
     if (value['event'] !== trace.length) throw this.wrong(`"event": ${trace.length}`, value['event']);
     const timeNs = value['ns'];
-    if (typeof timeNs !== 'number' || !(timeNs >= trace.nowNs))
+    if (!isWhole(timeNs, trace.nowNs, Number.MAX_SAFE_INTEGER))
       throw this.wrong(`"ns" to be a time not before ${trace.nowNs}`, timeNs);
     const cause = value['cause'] ?? -1;
-    if (typeof cause !== 'number' || cause < -1 || cause >= trace.length)
+    if (!isWhole(cause, -1, trace.length - 1))
       throw this.wrong('"cause" to be an event before or null', cause);
     trace.nowNs = timeNs;
     trace.begin(kind, lane, cause);
@@ -197,6 +206,13 @@ export class JsonLinesReader {
   }
 }
 
+/** Of a lane's number, which has 16 bits. */
+const lanesMax = 0xffff;
+
+function isWhole(value: unknown, low: number, high: number): value is number {
+  return Number.isSafeInteger(value) && (value as number) >= low && (value as number) <= high;
+}
+
 /** One event in words: `12.345678 s n1 send to=2 type=MsgApp term=3 ...`. */
 export function describeEvent({ info, trace }: RunFile, index: number): string {
   const schema = kindSchemas[trace.kinds[index] as number];
@@ -204,7 +220,7 @@ export function describeEvent({ info, trace }: RunFile, index: number): string {
   const lane = info.lanes[trace.lanes[index] as number]?.name ?? String(trace.lanes[index]);
   const args = (schema.args as readonly string[]).map((name, position) => {
     const value = trace.arg(index, position);
-    if (textArguments.has(name)) return `${name}=${trace.text(index, position)}`;
+    if (textArguments.has(name)) return `${name}=${printable(trace.text(index, position))}`;
     return `${name}=${namedArguments[name]?.[value] ?? value}`;
   });
   return [`${timeText(trace.timesNs[index] as number)} ${lane} ${schema.name}`, ...args].join(' ');

@@ -141,3 +141,6 @@ export const argumentNames: Readonly<Record<string, readonly string[]>> = {
   level: logLevelNames,
   error: diskErrorNames,
 };
+
+/** Numbers of message types that a system of one's own gives names to. */
+export const ownMessageTypes = { first: 64, count: 128 } as const;

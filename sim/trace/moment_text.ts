@@ -10,3 +10,10 @@ export function inSeconds(sentence: string): string {
     momentText(Math.round(Number(ms) * 1e6)),
   );
 }
+
+/** Bounds that a run has turned: `snapshotCount 10, pageBytes 1024`; empty where none is turned. */
+export function knobText(knobs: Readonly<Record<string, number>> = {}): string {
+  return Object.entries(knobs)
+    .map(([name, value]) => `${name} ${value}`)
+    .join(', ');
+}

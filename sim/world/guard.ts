@@ -4,7 +4,9 @@
  */
 type Holder = Record<string, unknown>;
 
-const forbidden: readonly (readonly [holder: string, name: string])[] = [
+type Functions = readonly (readonly [holder: string, name: string])[];
+
+const forbidden: Functions = [
   ['Math', 'random'],
   ['Date', 'now'],
   ['globalThis', 'setTimeout'],
@@ -12,6 +14,16 @@ const forbidden: readonly (readonly [holder: string, name: string])[] = [
   ['globalThis', 'setImmediate'],
   ['globalThis', 'queueMicrotask'],
   ['globalThis', 'requestAnimationFrame'],
+];
+
+/** A progress line reads some of these during a run of etcd, whose code can't: they are forbidden where a stranger's program runs. */
+const forbiddenToPrograms: Functions = [
+  ...forbidden,
+  ['globalThis', 'Date'],
+  ['globalThis', 'fetch'],
+  ['performance', 'now'],
+  ['crypto', 'randomUUID'],
+  ['crypto', 'getRandomValues'],
 ];
 
 /** What reached for entropy, real time or the event loop during a run. */
@@ -26,18 +38,24 @@ function holderOf(name: string): Holder {
 }
 
 /** Runs `work` with the forbidden functions replaced by ones that throw, and puts them back whatever happens. */
-export function deterministic<Result>(work: () => Result): Result {
+export function deterministic<Result>(work: () => Result, functions = forbidden): Result {
   const replaced: (() => void)[] = [];
-  for (const [holderName, name] of forbidden) {
+  for (const [holderName, name] of functions) {
     const holder = holderOf(holderName);
     const original = holder[name];
     if (typeof original !== 'function') continue;
-    holder[name] = (): never => {
+    const refuse = (): never => {
       const what = holderName === 'globalThis' ? name : `${holderName}.${name}`;
-      throw new DeterminismError(
-        `${what} was called during a run: use the script's sleep or its random stream`,
-      );
+      const instead =
+        functions === forbidden
+          ? "the script's sleep or its random stream"
+          : "the machine's after, nowMs, wallMs, random and send";
+      throw new DeterminismError(`${what} was called during a run: use ${instead}`);
     };
+    // A date that is told its time asks no clock.
+    const construct = (target: typeof original, args: unknown[]): object =>
+      args.length === 0 ? refuse() : (Reflect.construct(target, args) as object);
+    holder[name] = new Proxy(original, { apply: refuse, construct });
     replaced.push(() => (holder[name] = original));
   }
   try {
@@ -45,4 +63,8 @@ export function deterministic<Result>(work: () => Result): Result {
   } finally {
     for (const restore of replaced) restore();
   }
+}
+
+export function deterministicProgram<Result>(work: () => Result): Result {
+  return deterministic(work, forbiddenToPrograms);
 }

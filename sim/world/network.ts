@@ -229,6 +229,10 @@ export class VirtualNetwork {
     return this.linksThat((link) => link.disturbed);
   }
 
+  isDisturbed(from: number, to: number): boolean {
+    return this.links[from * (this.endpoints + 1) + to]?.disturbed === true;
+  }
+
   hasOwnSettings(): boolean {
     return this.linksThat(({ own }) => own !== null).length > 0;
   }

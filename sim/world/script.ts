@@ -111,3 +111,60 @@ function endless(): ScriptError {
 export function wakeDelayNs(wait: Wait): number {
   return isSleep(wait) ? wait.ns : conditionPollMs * nsPerMs;
 }
+
+/** So many scripts that were made and never begun are no plan for later. */
+const unbegunMax = 10;
+
+/**
+ * A person's script, in which a forgotten `yield*` is told with its line: such a call does nothing, and the run would pass. `subject` is what the
+ * script is given, a client or a story. Throws ScriptError.
+ */
+export function* strictly<Subject extends object>(
+  subject: Subject,
+  start: (subject: Subject) => Script | undefined,
+): Script {
+  // Made at the call, for only then has their stack its line.
+  const unbegun = new Set<ScriptError>();
+  const complain = (): void => {
+    const last = [...unbegun].at(-1);
+    if (last !== undefined) throw last;
+  };
+  function* begun(script: Script<unknown>, mistake: ScriptError): Script<unknown> {
+    unbegun.delete(mistake);
+    return yield* script;
+  }
+  const watched = <Holder extends object>(holder: Holder): Holder =>
+    new Proxy(holder, {
+      get(target, name) {
+        const member: unknown = Reflect.get(target, name);
+        if (typeof member !== 'function')
+          return name === 'etcd' && member !== undefined ? watched(member as object) : member;
+        return (...args: unknown[]): unknown => {
+          const result: unknown = member.apply(target, args);
+          if (!isScript(result)) return result;
+          if (unbegun.size >= unbegunMax) complain();
+          const mistake = new ScriptError(`${String(name)}(...) does nothing without yield* before it`);
+          unbegun.add(mistake);
+          return begun(result, mistake);
+        };
+      },
+    });
+  const script = start(watched(subject));
+  for (let step = script?.next(); step?.done === false;) {
+    if (isScript(step.value))
+      throw [...unbegun].at(-1) ?? new ScriptError('a script is waited for by yield*, with the star');
+    let answer: unknown;
+    try {
+      answer = yield step.value;
+    } catch (error) {
+      step = script?.throw(error);
+      continue;
+    }
+    step = script?.next(answer);
+  }
+  complain();
+}
+
+function isScript(value: unknown): value is Script<unknown> {
+  return Object.prototype.toString.call(value) === '[object Generator]';
+}

@@ -79,6 +79,12 @@ export class VirtualClock {
   }
 }
 
+/** What comes out of a column of doubles is one to V8, and each object that holds it has a box for it. Rows and names of endpoints are small. */
+function unboxed(value: number): number {
+  const small = value | 0;
+  return small === value ? small : value;
+}
+
 const initialCapacity = 256;
 const heapArity = 4;
 
@@ -173,8 +179,8 @@ export class Scheduler {
     this.nowNs = this.times[slot] as number;
     this.kind = this.kinds[slot] as number;
     this.target = this.targets[slot] as number;
-    this.a = this.as[slot] as number;
-    this.b = this.bs[slot] as number;
+    this.a = unboxed(this.as[slot] as number);
+    this.b = unboxed(this.bs[slot] as number);
     this.payload = this.payloads[slot];
     this.payloads[slot] = null;
     this.free[this.freeCount++] = slot;

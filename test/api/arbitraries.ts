@@ -8,6 +8,7 @@ import type {
   TxnRequest,
 } from '../../core/api/kv.ts';
 import type { ByteString } from '../../core/base/bytes.ts';
+import { ProtobufWriter } from '../../core/base/protobuf.ts';
 
 /** Few keys, so that operations meet; with bytes that text can't hold, and keys that are prefixes of others. */
 export const keys = ['\0', 'a', 'a\0', 'ab', 'b', 'c', '\x7f', '\xff', '\xff\xff'] as ByteString[];
@@ -111,4 +112,21 @@ export function requestOp(bounds: Bounds, depth = 2): fc.Arbitrary<RequestOp> {
   if (depth === 0) return fc.oneof(...leaves);
   const nested = txnRequest(bounds, depth - 1).map((txn): RequestOp => ({ kind: 'txn', txn }));
   return fc.oneof(...leaves, { weight: 2, arbitrary: nested });
+}
+
+/** A raft entry with a put in a txn in a txn and so on, written from its end, since encoders may call themselves. */
+export function deepTxn(levels: number): Uint8Array {
+  const reversed = [0x12, 3, 0x0a, 1, 0x6b].toReversed();
+  const wrap = (tag: number): void => {
+    const writer = new ProtobufWriter();
+    writer.rawVarint(tag);
+    writer.rawVarint(reversed.length);
+    for (const byte of writer.finish().toReversed()) reversed.push(byte);
+  };
+  for (let level = 0; level < levels; level++) {
+    // As an operation of `success`, in a txn that is an operation.
+    wrap(0x12);
+    wrap(level === levels - 1 ? 0x32 : 0x22);
+  }
+  return Uint8Array.from(reversed.toReversed());
 }

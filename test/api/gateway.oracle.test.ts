@@ -50,6 +50,7 @@ describe.runIf(hasEtcd)('the gateway of a real etcd', () => {
     expect(requestFromJson(request.kind, json), json).toEqual(request);
     if (path === undefined) return;
     const headers = token === undefined ? {} : { authorization: token };
+    if (request.kind === 'member_add') await earlyInASecond();
     const { status, body: text } = await etcd.ask('POST', path, json, headers);
     if (error !== undefined) {
       expect(text, `${path} ${json}`).toBe(errorToJson(errors[error]));
@@ -70,6 +71,12 @@ describe.runIf(hasEtcd)('the gateway of a real etcd', () => {
    */
   async function settle(): Promise<void> {
     await etcd.ask('POST', '/v3/kv/put', '{"key":"Zm9v"}');
+  }
+
+  /** etcd makes a member's id from its URLs and the second: later, one that is added again is refused for its URLs, no longer for its id. */
+  async function earlyInASecond(): Promise<void> {
+    const passedMs = Date.now() % 1000;
+    if (passedMs > 500) await new Promise((resolve) => setTimeout(resolve, 1000 - passedMs));
   }
 
   it('prints and takes what we print and take, errors included', async () => {

@@ -150,7 +150,7 @@ const authCalls: readonly Call[] = [
   ok({ kind: 'role_grant_permission', role_grant_permission: { name: role, perm } }),
   ok({
     kind: 'role_grant_permission',
-    role_grant_permission: { name: role, perm: { permType: 'READ', key: empty, range_end: empty } },
+    role_grant_permission: { name: role, perm: { permType: 'READ', key: text('y'), range_end: empty } },
   }),
   ok({ kind: 'role_get', role_get: { role } }),
   refused('permissionNotGranted', {

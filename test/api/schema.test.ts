@@ -154,7 +154,10 @@ describe('the wire', () => {
     expect(decodeMessage(request, hex('0a0a0a016b2a0100280128 01'.replace(' ', '')))).toEqual(
       create(['NOPUT', 'NODELETE', 'NODELETE']),
     );
-    expect(() => decodeMessage(request, hex('0a060a016b2a0102'))).toThrow('expected 0 to 1, found 2');
+    expect(decodeMessage(request, hex('0a060a016b2a0102'))).toEqual({
+      kind: 'create',
+      create: { key: 'k', filters: [2] },
+    });
   });
 
   it('has the last member of a oneof win', () => {
@@ -166,7 +169,7 @@ describe('the wire', () => {
       kind: 'cancel',
       cancel: { watch_id: 5 },
     });
-    expect(() => decodeMessage(request, hex(''))).toThrow(/none of create_request/);
+    expect(decodeMessage(request, hex(''))).toEqual({ kind: 'none' });
   });
 
   it('takes integers that no number holds for the nearest one that does', () => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { errorNames, errors, grpcCodes, outcomeOf } from '../../core/api/errors.ts';
-import type { RequestOp } from '../../core/api/kv.ts';
+import { noOperation, type RequestOp } from '../../core/api/kv.ts';
 import { type ClientRequest, validateRequest } from '../../core/api/rpcs.ts';
 import { fromText } from '../../core/base/bytes.ts';
 import { calls, peerUrls, rootCalls } from './gateway_calls.ts';
@@ -53,6 +53,16 @@ describe('validation before proposing', () => {
     expect(validateRequest(txn([put('a', { value, ignore_value: true })]))).toBe(errors.valueProvided);
   });
 
+  it('refuses an operation in which nothing is chosen, and an order by nothing known', () => {
+    expect(validateRequest(txn([get('a'), noOperation]))).toBe(errors.keyNotFound);
+    const sorted = (sort_order: 'NONE' | number): RequestOp => ({
+      kind: 'range',
+      range: { key: fromText('a'), sort_order, sort_target: 9 },
+    });
+    expect(validateRequest(txn([sorted('NONE')]))).toBe(errors.invalidSortOption);
+    expect(validateRequest(sorted(7))).toBeNull();
+  });
+
   it('counts at most 128 operations over nesting', () => {
     expect(validateRequest(txn(times(128, get('a'))))).toBeNull();
     expect(validateRequest(txn(times(129, get('a'))))).toBe(errors.tooManyOps);
@@ -97,6 +107,39 @@ describe('duplicate keys', () => {
   });
 });
 
+describe('a txn with thousands of operations', () => {
+  /** 8,000 puts and deletes in txns in txns; `more`: the very last operation. */
+  const wide = (more: RequestOp[]): RequestOp => {
+    const leaves = (at: string): RequestOp[] =>
+      Array.from({ length: 10 }, (_, i) => [
+        put(`p${at}.${i}`),
+        remove(`d${at}.${i}`, at.endsWith('.0') && i === 0 ? `d${at}.${i}z` : ''),
+      ]).flat();
+    const inner = (at: string): RequestOp =>
+      txn(Array.from({ length: 25 }, (_, i) => txn(leaves(`${at}.${i}`))));
+    const all = Array.from({ length: 16 }, (_, i) => inner(String(i)));
+    return txn([...all, ...more]);
+  };
+  // Checking each against each took seconds, in which the member did nothing else.
+  it('is checked at once', () => {
+    expect(validateRequest(wide([]))).toBeNull();
+    expect(validateRequest(wide([put('p0.0.0')]))).toBe(errors.duplicateKey);
+    expect(validateRequest(wide([put('d0.0.0y')]))).toBe(errors.duplicateKey);
+    expect(validateRequest(wide([remove('p15', 'p151')]))).toBe(errors.duplicateKey);
+  });
+});
+
+describe('ranges and operations of a txn', () => {
+  it('are counted over all txns in it, siblings too', () => {
+    const operations = txn(times(30, txn(times(90, get('a')))));
+    expect(validateRequest(txn(times(3, operations)))).toBeNull();
+    expect(validateRequest(txn(times(4, operations)))).toBe(errors.tooManyOps);
+    const ranges = (count: number): RequestOp => txn(times(count, remove('a', 'b')));
+    expect(validateRequest(txn(times(3, ranges(125))))).toBeNull();
+    expect(validateRequest(txn(times(4, ranges(100))))).toBe(errors.tooManyOps);
+  });
+});
+
 describe('other requests', () => {
   it.each(peerUrls)('the peer URL %j is taken: %s', (url, taken) => {
     const request: ClientRequest = { kind: 'member_add', member_add: { peerURLs: [fromText(url)] } };
@@ -113,15 +156,17 @@ describe('other requests', () => {
     expect(validateRequest(add('http://h:1', 'https://h:2'))).toBeNull();
   });
 
-  it('a permission must be there', () => {
+  it('a permission must be there, and for some key', () => {
     const grant = { name: fromText('r') };
     expect(validateRequest({ kind: 'role_grant_permission', role_grant_permission: grant })).toBe(
       errors.permissionNotGiven,
     );
-    const perm = { permType: 'READ', key: fromText(''), range_end: fromText('') } as const;
-    expect(
-      validateRequest({ kind: 'role_grant_permission', role_grant_permission: { ...grant, perm } }),
-    ).toBeNull();
+    const granting = (key: string, end: string): unknown => {
+      const perm = { permType: 'READ', key: fromText(key), range_end: fromText(end) } as const;
+      return validateRequest({ kind: 'role_grant_permission', role_grant_permission: { ...grant, perm } });
+    };
+    expect(granting('a', '')).toBeNull();
+    expect([granting('', ''), granting('b', 'a')]).toEqual(Array(2).fill(errors.invalidAuthManagement));
   });
 
   it('what only the state machine can judge is let through', () => {
@@ -174,6 +219,7 @@ describe('errors', () => {
   it('leave the outcome open exactly where a proposal may still commit', () => {
     const unknown = errorNames.filter((name) => outcomeOf(errors[name]) === 'unknown');
     expect(unknown).toEqual([
+      'answerTooLarge',
       'noSpace',
       'timeoutLeaderTransfer',
       'watchCanceled',

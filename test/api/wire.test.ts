@@ -1,13 +1,18 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { errors } from '../../core/api/errors.ts';
 import type { RequestOp, TxnRequest } from '../../core/api/kv.ts';
 import { decodeRaftRequest, encodeRaftRequest } from '../../core/api/raft_request.ts';
+import { validateRequest } from '../../core/api/rpcs.ts';
 import { decodeRequest, decodeResponse, encodeRequest, encodeResponse } from '../../core/api/wire.ts';
 import { fromText } from '../../core/base/bytes.ts';
 import { ProtobufError } from '../../core/base/protobuf.ts';
+import { growthBytes } from '../../core/server/apply.ts';
+import { checkAuth } from '../../core/server/apply_auth.ts';
 import { applyRequest } from '../../core/server/apply_kv.ts';
+import { AuthBench } from '../store/auth/support.ts';
 import { newStore } from '../store/mvcc/support.ts';
-import { requestOp } from './arbitraries.ts';
+import { deepTxn, requestOp } from './arbitraries.ts';
 
 const bytes = (hex: string): Uint8Array => Uint8Array.from(Buffer.from(hex, 'hex'));
 const hex = (data: Uint8Array): string => Buffer.from(data).toString('hex');
@@ -129,15 +134,41 @@ describe('requests on the wire', () => {
     );
   });
 
-  it('refuse unknown enum values, empty operations and bottomless nesting', () => {
-    expect(() => decodeRequest('range', bytes('2803'))).toThrow('sort_order: expected 0 to 2, found 3');
-    expect(() => decodeRequest('txn', bytes('1200'))).toThrow(/none of range, put, delete_range, txn/);
-    let request: RequestOp = { kind: 'txn', txn: { compare: [], success: [], failure: [] } };
-    for (let depth = 0; depth < 300; depth++) {
-      request = { kind: 'txn', txn: { compare: [], success: [request], failure: [] } };
-    }
-    const deep = encodeRequest(request);
-    expect(() => decodeRequest('txn', deep)).toThrow(/nested deeper than/);
+  it('keep numbers of enums that have no name, cut to 32 bits as in etcd', () => {
+    const order = (sent: string): unknown => decodeRequest('range', bytes(sent));
+    expect(order('0a01612803')).toEqual({ kind: 'range', range: { key: 'a', sort_order: 3 } });
+    expect(order('0a0161288280808010')).toEqual({
+      kind: 'range',
+      range: { key: 'a', sort_order: 'DESCEND' },
+    });
+    const alarm = bytes('08011005 18ffffffffffffffffff01'.replace(' ', ''));
+    const request = decodeRequest('alarm', alarm);
+    expect(request).toEqual({ kind: 'alarm', alarm: { action: 'ACTIVATE', memberID: 5n, alarm: -1 } });
+    expect(encodeRequest(request)).toEqual(alarm);
+  });
+
+  it('skip what they do not know, groups too, and put together a message that comes in parts', () => {
+    expect(decodeRequest('put', bytes('0a0161a306a30608 01a406a406'.replace(' ', '')))).toEqual({
+      kind: 'put',
+      put: { key: 'a' },
+    });
+    expect(() => decodeRequest('put', bytes('0a0161a306'))).toThrow(ProtobufError);
+    expect(decodeRequest('role_grant_permission', bytes('0a01721205080112016d12031a016e'))).toEqual({
+      kind: 'role_grant_permission',
+      role_grant_permission: { name: 'r', perm: { permType: 'WRITE', key: 'm', range_end: 'n' } },
+    });
+  });
+
+  it('are read however deep they are nested, and applied', () => {
+    const { request } = decodeRaftRequest(deepTxn(30_000));
+    if (request.kind !== 'txn') throw new Error(`expected a txn, found ${request.kind}`);
+    expect(growthBytes(request)).toBeGreaterThan(0);
+    expect(checkAuth(new AuthBench().auth, null, request, () => [])).toBeNull();
+    const store = newStore();
+    expect(applyRequest(store, request).kind).toBe('txn');
+    expect(store.currentRevision).toBe(2);
+    // A client's would never get there.
+    expect(validateRequest(request)).toBe(errors.tooManyOps);
   });
 
   it("reads a compare's operand only if it is the target's, else zero", () => {

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { copyBytes, fromText, toText } from '../../core/base/bytes.ts';
+import { copyBytes, fromText, sortFew, toText } from '../../core/base/bytes.ts';
 import { runs } from '../runs.ts';
 
 it('text comes back from its UTF-8, with and without letters beyond ASCII', () => {
@@ -21,4 +21,14 @@ it('exactly the asked bytes are copied, few or many', () => {
     expect([...into.subarray(40, 40 + length)]).toEqual([...bytes.subarray(7, 7 + length)]);
     expect(into.filter((byte) => byte === 255)).toHaveLength(300 - length);
   }
+});
+
+it('a short list and a long one are sorted as `sort` does it, equal elements in their order', () => {
+  const byTen = (a: number, b: number): number => Math.floor(a / 10) - Math.floor(b / 10);
+  fc.assert(
+    fc.property(fc.array(fc.nat(99), { maxLength: 14 }), (list) => {
+      expect(sortFew([...list], byTen)).toEqual([...list].sort(byTen));
+    }),
+    { numRuns: runs(50, 1000) },
+  );
 });

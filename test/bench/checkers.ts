@@ -1,15 +1,22 @@
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
 import type { EtcdOperation } from '../../sim/checkers/history/etcd_history.ts';
+import { writeJsonLines } from '../../sim/checkers/history/json_lines.ts';
 import type { KvOperation } from '../../sim/checkers/history/registers.ts';
 import { checkLinearizability, kvModelFor } from '../../sim/checkers/linearizability/keys.ts';
 import { judgeByModel } from '../../sim/checkers/linearizability/wing_gong_lowe.ts';
 import { checkPacked, checkStore } from '../../sim/checkers/store/check.ts';
 import { PackedHistory } from '../../sim/checkers/store/packed_history.ts';
+import { judgeRecorded, parseRecorded } from '../../sim/checkers/judge.ts';
 import { checkWatches } from '../../sim/checkers/watches.ts';
 import { drawFrom, type HistoryShape, realHistory } from '../checkers/linearizability/histories.ts';
 import { lies } from '../checkers/linearizability/lies.ts';
 import { recordStoreHistory } from '../checkers/store/real_store.ts';
 import { watchedHistory } from '../checkers/watch/real_watches.ts';
 import { historyOf, operationOf } from '../checkers/plain_history.ts';
+import { asEdn, recordTransactions } from '../checkers/transactions/database.ts';
 import type { Figure } from './measure.ts';
 
 const stepsMax = 50_000_000;
@@ -60,7 +67,7 @@ function benchRegisters(): Figure[] {
   const judge = judgeByModel(kvModelFor(small));
   add(
     'linearizability: 5k operations, 5 clients, 1 key, any-model search',
-    milliseconds(() => judge(small, stepsMax).verdict, 'linearizable'),
+    milliseconds(() => judge(small, { stepsMax }).verdict, 'linearizable'),
   );
   return measures;
 }
@@ -76,6 +83,7 @@ const revisionHistories: readonly (readonly [string, number, number, number])[] 
 ];
 
 const million = 1_000_000;
+const usualMix = { puts: 35, gets: 45, swaps: 10, deletes: 5, rich: false };
 
 interface Packing {
   readonly packed: PackedHistory;
@@ -97,8 +105,7 @@ function packedHistory(
   [operations, clients, keys, unknownPer1000]: readonly [number, number, number, number],
   times: number,
 ): Packing {
-  const mix = { puts: 35, gets: 45, swaps: 10, deletes: 5, rich: false };
-  const size = { operations, clients, keys, unknownPer1000, values: 0, ...mix };
+  const size = { operations, clients, keys, unknownPer1000, values: 0, ...usualMix };
   const written: PackedHistory[] = [];
   const ms = Array.from({ length: times }, (_, n) =>
     cpuMs(() => (written[n] = new PackedHistory(operations))),
@@ -179,6 +186,25 @@ function* benchStoreGrowth(): Generator<Figure> {
   }
 }
 
+/** From the text of a file to the verdict. */
+function benchReading(): Figure {
+  const size = { operations: million, clients: 20, keys: 10, unknownPer1000: 0, values: 0, ...usualMix };
+  const lines: string[] = [];
+  recordStoreHistory(size, drawFrom(7), (operation) => {
+    const withHead = writeJsonLines({ operations: [operationOf(operation)], watches: [] });
+    lines.push(withHead.slice(withHead.indexOf('\n') + 1));
+  });
+  const text = lines.splice(0).join('');
+  const value = milliseconds(() => judgeRecorded(parseRecorded(text), { stepsMax }).verdict, 'linearizable');
+  return {
+    name: 'store: 1M operations as JSON lines, read and judged',
+    unit: 'ms',
+    value,
+    bar: 3000,
+    lower: true,
+  };
+}
+
 /** A history of watched changes, long enough for a million events. */
 function benchWatches(): Figure[] {
   const history = historyOf(watchedHistory(1, 100_000, 8));
@@ -195,10 +221,90 @@ function benchWatches(): Figure[] {
   ];
 }
 
+/** Reading and judging what Jepsen wrote of transactions on lists. */
+function* benchTransactions(): Generator<Figure> {
+  for (const writesPerKey of [50, 500]) {
+    const size = { transactions: 100_000, clients: 20, keys: 20, stepsMax: 4, writesPerKey };
+    const history = recordTransactions(
+      { ...size, isolation: 'serializable', isList: true, unknownPer100: 1 },
+      drawFrom(7),
+    );
+    const text = asEdn(history);
+    const check = (): string => judgeRecorded(parseRecorded(text), { stepsMax }).verdict;
+    const value = milliseconds(check, 'linearizable');
+    const name = `transactions: 100k on lists of ${writesPerKey}, 20 clients, read and judged`;
+    yield { name, unit: 'ms', value, bar: 5000, lower: true };
+  }
+}
+
+// --- beside Porcupine, where Go is installed
+
+const compared: readonly (readonly [string, HistoryShape])[] = [
+  ['10k operations, 3 clients, 100 keys', { ...shape(10_000, 100, 3, 0), deletes: 0, revisions: false }],
+  ['100k operations, 5 clients, 100 keys', { ...shape(100_000, 100, 5, 0), deletes: 0, revisions: false }],
+  ['10k operations, 20 clients, 1 key', { ...shape(10_000, 1, 20, 0), deletes: 0, revisions: false }],
+  ['10k operations, 50 clients, 1 key', { ...shape(10_000, 1, 50, 0), deletes: 0, revisions: false }],
+  [
+    '10k operations, 50 clients, 1 key, 20 values that come again',
+    { ...shape(10_000, 1, 50, 0), values: 20, deletes: 0, revisions: false },
+  ],
+];
+
+/** Enough for the compiler of JavaScript to have done its work. */
+const peerRepeats = 10;
+
+/** Both judge the same operations, one after the other: what else the machine does touches both. Porcupine gives up after 20 s. */
+function* benchPeer(): Generator<Figure> {
+  const folder = mkdtempSync(join(tmpdir(), 'detcd-peer-'));
+  try {
+    const program = join(folder, 'peer');
+    const built = spawnSync('go', ['build', '-o', program, '.'], {
+      cwd: resolve('test/bench/peer'),
+      stdio: 'ignore',
+    });
+    if (built.status !== 0) return;
+    for (const [name, each] of compared) {
+      const history = realHistory(each, drawFrom(1));
+      const file = join(folder, 'history');
+      writeFileSync(file, history.map(peerLine).join('\n'));
+      const ours = milliseconds(
+        () => checkLinearizability(history, { stepsMax }).verdict,
+        'linearizable',
+        peerRepeats,
+      );
+      const [verdict, micros] = spawnSync(program, [file], { encoding: 'utf8' }).stdout.trim().split(' ');
+      const theirs = Number(micros) / 1000;
+      yield { name: `registers: ${name}`, unit: 'ms', value: ours };
+      const decided = verdict === 'Ok' ? '' : ', which did not decide it';
+      const ratio = Math.round((ours / theirs) * 100) / 100;
+      yield { name: `  of Porcupine's time${decided}`, unit: 'x', value: ratio, bar: 1, lower: true };
+    }
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}
+
+/** As test/bench/peer/main.go reads it. */
+function peerLine({ input, outcome, process: client, callSequence, returnSequence }: KvOperation): string {
+  const number = (value: string | null): number => (value === null ? -1 : Number(value.slice(1)));
+  const output = outcome.status === 'ok' ? outcome.output : null;
+  const times = [input.key.slice(1), client, callSequence, returnSequence];
+  if (input.kind === 'get')
+    return [...times, 0, 0, 0, output?.kind === 'get' ? number(output.value) : 0].join(' ');
+  if (input.kind === 'put') return [...times, 1, 0, number(input.value), 0].join(' ');
+  if (input.kind !== 'compareAndSwap' || !('value' in input.expected))
+    throw new Error(`no ${input.kind} for the peer`);
+  const succeeded = Number(output?.kind === 'compareAndSwap' && output.succeeded);
+  return [...times, 2, number(input.expected.value), number(input.value), succeeded].join(' ');
+}
+
 /** Times are of whole checks; the fastest of three. Some take seconds: each figure is told when it is there. */
 export function* benchCheckers(): Generator<Figure> {
   yield* benchRegisters();
+  yield* benchPeer();
   yield* benchStore();
   yield* benchStoreGrowth();
   yield* benchWatches();
+  yield* benchTransactions();
+  yield benchReading();
 }

@@ -1,5 +1,5 @@
 import { nsPerMs } from '../../core/limits.ts';
-import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
+import { mixedRegisters, registers, type RegistersOptions } from '../../scenarios/workloads/registers.ts';
 import type { Cluster } from '../../sim/etcd/cluster.ts';
 import { cpuSecondsOf, type Figure } from './measure.ts';
 
@@ -8,6 +8,9 @@ type MakeCluster = (members: number, clients: number, seed: string) => Cluster;
 /** More than this many times the cost of the small one is not flat: more state is more cache misses, and no more than that. */
 const ratioMax = 1.5;
 const minuteMs = 60_000;
+
+/** The load of all benchmarks: only single keys, so that a figure can be compared with one of before. */
+export const benchRegisters: RegistersOptions = { ...mixedRegisters, anyCallsPer100: 0 };
 
 /** Processor time per trace event, in µs, while the world goes on for so long. */
 function eventMicros(cluster: Cluster, virtualMs: number): number {
@@ -18,7 +21,7 @@ function eventMicros(cluster: Cluster, virtualMs: number): number {
 }
 
 function started(cluster: Cluster, pauseMeanMs: number): Cluster {
-  const workload = registers({ ...mixedRegisters, keys: 50, pauseMeanMs });
+  const workload = registers({ ...benchRegisters, keys: 50, pauseMeanMs });
   cluster.bootAll();
   for (const client of cluster.clients) client.start(workload(client.workloadClient));
   return cluster;

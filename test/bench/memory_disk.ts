@@ -1,5 +1,5 @@
 import { compareStrings } from '../../core/base/bytes.ts';
-import type { Disk, Token } from '../../core/ports.ts';
+import { type BytesOnDemand, bytesOf, type Disk, type Token } from '../../core/ports.ts';
 import type { Backend } from '../../core/storage/backend/backend.ts';
 
 /** Files in memory whose syncs complete when `settle` is called: no disk's speed gets into the figures. */
@@ -7,7 +7,8 @@ export class MemoryDisk implements Disk {
   private readonly files = new Map<string, { bytes: Uint8Array; size: number }>();
   private done: Token[] = [];
 
-  write(path: string, offsetBytes: number, bytes: Uint8Array): void {
+  write(path: string, offsetBytes: number, written: Uint8Array | BytesOnDemand): void {
+    const bytes = bytesOf(written);
     const file = this.files.get(path) ?? { bytes: new Uint8Array(1 << 16), size: 0 };
     const end = offsetBytes + bytes.length;
     if (end > file.bytes.length) {

@@ -1,13 +1,14 @@
 import { gzipSync } from 'node:zlib';
 import { nsPerMs } from '../../core/limits.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
-import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
+import { registers } from '../../scenarios/workloads/registers.ts';
 import { Cluster } from '../../sim/etcd/cluster.ts';
+import { explore } from '../../sim/etcd/raft_search.ts';
 import { runScenario } from '../../sim/etcd/run.ts';
 import type { Scenario } from '../../sim/etcd/scenario.ts';
 import { encodeRunFile } from '../../sim/trace/codec.ts';
 import { defaultLinks } from '../../sim/world/network.ts';
-import { benchFlatness } from './flatness.ts';
+import { benchFlatness, benchRegisters } from './flatness.ts';
 import { cpuSecondsOf, type Figure, leastCpuSeconds } from './measure.ts';
 import { benchSeeking } from './seeking.ts';
 
@@ -41,7 +42,7 @@ function idle(): Figure[] {
 function loaded(): Figure[] {
   const virtualSeconds = 30;
   const clients = 20;
-  const workload = registers({ ...mixedRegisters, keys: 50, pauseMeanMs: 5 });
+  const workload = registers({ ...benchRegisters, keys: 50, pauseMeanMs: 5 });
   let traceEvents = 0;
   let schedulerEvents = 0;
   let committed = 0;
@@ -75,7 +76,7 @@ function withoutFaults(pauseMeanMs: number): Scenario {
     members,
     clients: 5,
     durationMs: 60_000,
-    workload: registers({ ...mixedRegisters, pauseMeanMs }),
+    workload: registers({ ...benchRegisters, pauseMeanMs }),
     *nemesis() {},
     sometimes: [],
   };
@@ -189,6 +190,20 @@ function traceFile(): Figure[] {
   ];
 }
 
+/** Everything that can happen to three members of raft. */
+function explored(): Figure[] {
+  const bounds = { timeouts: 2, proposals: 1, crashes: 1, duplicates: 0 };
+  let actions = 0;
+  const seconds = leastCpuSeconds(repeats, () => {
+    const found = explore({ members: 3, depth: 12, bounds, statesMax: Infinity, goOn: () => true });
+    if (found.states !== 24_768) throw new Error(`explored ${found.states} states in place of 24,768`);
+    actions = found.transitions;
+  });
+  return [
+    { name: 'explore, three members', unit: `actions ${perSecond}`, value: actions / seconds, bar: 100_000 },
+  ];
+}
+
 export function benchSim(): Figure[] {
   const peak = memory();
   return [
@@ -196,6 +211,7 @@ export function benchSim(): Figure[] {
     ...loaded(),
     ...calmRuns(),
     ...benchSeeking(calm),
+    ...explored(),
     ...swarm(),
     ...peak,
     ...benchFlatness(benchCluster),

@@ -1,4 +1,7 @@
+import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { detcdIn } from '../cli/run_here.ts';
+import { project } from '../programs/project.ts';
 import { resultsText } from '../viz/dashboard/results.ts';
 import { accessProblems } from './access.ts';
 import { describePage } from './page_stage.ts';
@@ -21,6 +24,31 @@ describePage('the dashboard of a swarm', (stage) => {
     expect(await page.locator('.run-name h1').textContent()).toBe('leader-isolated');
     await page.goBack();
     await page.waitForSelector('.failure');
+    expect(errors).toEqual([]);
+    await page.close();
+  });
+
+  it('shows a fleet, and one click opens the stored run of a failure', async () => {
+    const folder = project({
+      'package.json': '{"name":"a","version":"1.0.0"}',
+      'a.js': 'console.log("hello"); process.exit(3)',
+      'mine.mjs': `export default { machines: { app: { program: 'a.js' } } }`,
+    });
+    for (const line of ['submit mine.mjs --seeds 2', 'work --shrink 1s --name here', 'report --out site'])
+      detcdIn(folder, 'fleet', ...line.split(' '));
+    const { page, errors } = await stage.browser.open(stage.home);
+    await page.route('**/site/**', (route) =>
+      route.fulfill({ path: join(folder, new URL(route.request().url()).pathname) }),
+    );
+    await page.goto(new URL('/site/index.html#fleet=fleet.json', stage.home).href);
+    await page.waitForSelector('.failure');
+    expect(await page.locator('main').textContent()).toMatch(
+      /Open failures: 1.*exited with code 3.*2 of 2.*here/,
+    );
+    expect(await accessProblems(page)).toEqual([]);
+    await page.locator('.seed').click();
+    await page.waitForSelector('.run');
+    expect(await page.locator('.run-name h1').textContent()).toBe('mine');
     expect(errors).toEqual([]);
     await page.close();
   });

@@ -6,8 +6,9 @@ import { describePage } from './page_stage.ts';
 const durationMs = 5000;
 
 describePage('determinism: Chromium finds the digest that Node finds', (stage) => {
-  it.each(catalogue)('$name', async (scenario) => {
-    for (const seed of ['1', '2']) {
+  it.each(catalogue.map((scenario, i) => ({ ...scenario, seed: String(1 + (i % 5)) })))(
+    '$name, seed $seed',
+    async ({ seed, ...scenario }) => {
       const { page, errors } = await stage.browser.open(
         `${stage.home}#scenario=${scenario.name}&seed=${seed}&durationMs=${durationMs}`,
       );
@@ -17,8 +18,8 @@ describePage('determinism: Chromium finds the digest that Node finds', (stage) =
       expect(await page.locator('.facts code').first().textContent()).toBe(inNode.info.digest);
       expect(errors).toEqual([]);
       await page.close();
-    }
-  });
+    },
+  );
 
   it('also with a planted bug', async () => {
     const [scenario] = catalogue.filter(({ name }) => name === 'power-failure');

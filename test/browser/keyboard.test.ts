@@ -75,6 +75,7 @@ const checks: Readonly<Record<string, Check>> = {
   c: { on: 'trace', changes: ['said', 'inspector'] },
   i: { on: 'run', changes: ['inspector'], shows: { inspector: /Inside a member/ } },
   Escape: { on: 'trace', changes: ['inspector', 'said'], shows: { said: /^Nothing selected$/ } },
+  s: { on: 'trace', changes: ['focus'], shows: { focus: /^ring-view/ } },
   x: { on: 'trace', changes: ['dialog'], shows: { dialog: /^Save/ } },
   k: { on: 'trace', changes: ['lanes', 'said'] },
   t: { on: 'trace', changes: ['theme'] },
@@ -150,6 +151,7 @@ describePage('the keyboard', (stage) => {
     const page = await openPage(on);
     await page.evaluate(`for (const dialog of document.querySelectorAll('dialog[open]')) dialog.close()`);
     if (await page.locator('.act-menu').isVisible()) await page.keyboard.press('Escape');
+    if (await page.locator('.ring-view').isVisible()) await page.keyboard.press('s');
     if (on === 'trace') {
       await page.locator('.stage').focus();
       await page.keyboard.press('Escape');

@@ -10,7 +10,9 @@ export const raftBugs: readonly PlantedBug[] = [...raftLogBugs, ...raftReadsBugs
 export const slowRaftBugs: ReadonlySet<BugId> = new Set<BugId>([
   'commit-earlier-term',
   'hardstate-before-snapshot-record',
+  'heartbeat-commit-unclipped',
   'message-to-another-member',
+  'page-counts-as-all',
   'read-context-by-bytes',
   'respond-before-fsync',
   'silent-to-lower-leader',

@@ -1,12 +1,12 @@
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { writeJsonLines } from './plain_history.ts';
 import { bin, detcdHere } from '../cli/run_here.ts';
 import { drawFrom } from './linearizability/histories.ts';
+import { writeJsonLines } from './plain_history.ts';
 import { realStoreHistory } from './store/real_store.ts';
 
 let folder = '';
@@ -105,6 +105,8 @@ describe('detcd check FILE...', () => {
     const { out } = detcdHere('check', file('bad.jsonl'), '--explain', '--html', file('page.html'));
     expect(out).toContain('The smallest contradiction has 2 operations:');
     expect(readFileSync(file('page.html'), 'utf8')).toContain('both got revision 2');
+    expect(readFileSync(file('page.html'), 'utf8')).toContain('href="page.1.html"');
+    expect(existsSync(file('page.1.html'))).toBe(true);
     const json = JSON.parse(detcdHere('check', file('bad.jsonl'), file('good.jsonl'), '--json').out) as {
       files: { verdict: string; violations: { data: { contradiction: number[] } }[] }[];
       total: unknown;
@@ -112,6 +114,24 @@ describe('detcd check FILE...', () => {
     expect(json.files.map(({ verdict }) => verdict)).toEqual(['violation', 'linearizable']);
     expect(json.files[0]?.violations[0]?.data.contradiction.length).toBe(2);
     expect(json.total).toEqual({ linearizable: 1, violation: 1, unknown: 0, refused: 0 });
+  });
+
+  it('ends where a search would go on for ever, by the memory or the time that it may take', () => {
+    const event = (type: string, process: number, f: string, value: string): string =>
+      `{:process ${process}, :type :${type}, :f :${f}, :key "k", :value ${value}}`;
+    // All at the same time, in any order, and a get of what no order gives.
+    const appends = Array.from({ length: 14 }, (_, n) => [n, 'append', `"x ${n} y"`] as const);
+    const calls = appends.map(([n, f, value]) => event('invoke', n, f, value));
+    const answers = appends.map(([n, f, value]) => event('ok', n, f, value));
+    const get = [event('invoke', 20, 'get', 'nil'), event('ok', 20, 'get', '"?"')];
+    writeFileSync(file('endless.txt'), [...calls, ...answers, ...get].join('\n'));
+    for (const flags of [
+      ['--memory', '1'],
+      ['--time', '1s'],
+    ]) {
+      const { code, out } = detcdHere('check', file('endless.txt'), ...flags);
+      expect([code, out]).toEqual([3, expect.stringContaining('undecided')]);
+    }
   });
 
   it.each([
@@ -130,10 +150,7 @@ describe('detcd check FILE...', () => {
     [['part.json'], "found a part of a report of etcd's robustness suite (check its folder"],
     [['good.jsonl', '--seed', '3'], '--seed only goes with --determinism'],
     [['jepsen.log', '--model', 'store'], "--model store: Jepsen's log can only be judged as registers"],
-    [
-      ['good.jsonl', '--model', 'stack'],
-      '--model: there is no model "stack". Known: store, registers, sessions, texts, queue, priorityQueue, lock,',
-    ],
+    [['good.jsonl', '--model', 'pile'], '--model: there is no model "pile". Known: store, sessions, '],
     [['good.jsonl', '--model', 'registers'], 'operations on more than one key'],
   ])('answers %j with a sentence and exit code 2', ([name, ...flags], message) => {
     const { code, err, out } = detcdHere('check', file(name as string), ...flags);
@@ -202,7 +219,7 @@ describe('detcd run --history', () => {
       'run',
       'leader-isolated',
       '--seed',
-      '3',
+      '2',
       '--members',
       '3',
       '--clients',

@@ -105,6 +105,19 @@ describe("committed entries are on a quorum's disks", () => {
     });
   }
 
+  it.each([
+    ['member/wal/2.wal.tmp', true],
+    ['member/wal/2.wal', false],
+  ])('after a failed sync of %s and a restart, takes later syncs for durable: %s', (path, holds) => {
+    const { logs } = invariants();
+    logs.onSyncStarted(2, 1);
+    logs.onSyncDone(2, 1, path, true);
+    logs.onRecovered(2, 0, [], false);
+    written(logs, 2, 5);
+    synced(logs, 2, 2);
+    expect(logs.holds(2, 5, 2)).toBe(holds);
+  });
+
   it('holds for what a snapshot covers, and for what a power loss left', () => {
     const checks = invariants();
     checks.logs.onInstalled(2, 40);

@@ -5,20 +5,25 @@ import { sources } from '../tidy/sources.ts';
 /** Where each list of guarantees, and each checker of a recipe, has its mutants: one for each guarantee in it. */
 const mutants: Readonly<Record<string, string>> = {
   invariantGuarantees: 'checkers/invariant_mutants',
+  conductGuarantees: 'checkers/invariant_mutants',
   quorumGuarantees: 'checkers/invariant_mutants',
   standingGuarantees: 'checkers/invariant_mutants',
   upkeepGuarantees: 'checkers/invariant_mutants',
+  programGuarantees: 'programs/programs',
   endGuarantees: 'cluster/agreement',
   storeGuarantee: 'checkers/store/agreement',
   linearizabilityGuarantee: 'checkers/linearizability/real_histories',
   revisionGuarantee: 'checkers/linearizability/revisions',
+  sequentialGuarantee: 'checkers/linearizability/without_time',
   sessionGuarantees: 'checkers/sensitivity',
   leaseGuarantees: 'checkers/sensitivity',
+  isolationGuarantee: 'checkers/transactions/anomalies',
   watchGuarantees: 'checkers/watch/watch_mutants',
   v2Guarantee: 'checkers/v2/v2',
   v2WatchGuarantees: 'checkers/v2/watch_mutants',
   membershipGuarantee: 'checkers/membership/membership',
   checkMembership: 'checkers/membership/membership',
+  authGuarantee: 'checkers/auth',
   checkAuthWindows: 'checkers/recipes/permission_mutants',
   checkBalances: 'checkers/recipes/view_mutants',
   checkBarrier: 'checkers/recipes/owner_mutants',
@@ -37,7 +42,7 @@ const inOrder = (names: Iterable<string>): string[] =>
   [...new Set(names)].toSorted((a, b) => (a < b ? -1 : 1));
 
 it('every guarantee has its mutants, made by fast-check', () => {
-  const all = sources(/^(?:sim|test\/(?:checkers|cluster))\/.*\.ts$/);
+  const all = sources(/^(?:sim|test\/(?:checkers|cluster|programs))\/.*\.ts$/);
   const promised = all
     .filter(({ path }) => path.startsWith('sim/'))
     .flatMap(({ path, code }) => [

@@ -1,6 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { inflightMessagesMax } from '../../core/limits.ts';
+import { fromText } from '../../core/base/bytes.ts';
+import { inflightMessagesMax, nsPerSecond } from '../../core/limits.ts';
 import { type InvariantName, Invariants } from '../../sim/etcd/invariants.ts';
 import { drawFrom } from './linearizability/histories.ts';
 
@@ -51,6 +52,12 @@ type Seen =
       readonly vote: number;
       readonly log: readonly number[];
     }
+  | {
+      readonly kind: 'conduct';
+      readonly member: number;
+      readonly term: number;
+      readonly wrong?: InvariantName;
+    }
   | { readonly kind: 'stops' | 'panics'; readonly member: number };
 
 const members = [1, 2, 3];
@@ -78,12 +85,35 @@ function story(seed: number): Seen[] {
         seen.push({ kind: 'members', member, index, learner: false });
       }
     }
+    seen.push({ kind: 'conduct', member: leader, term });
     for (const member of members)
       seen.push({ kind: 'compacts', member, revision: term, hashes: [term, term] });
     const member = 1 + draw(3);
     seen.push({ kind: 'restarts', member, term, vote: leader, log: log.slice() });
   }
   return seen;
+}
+
+/** A term of office, in which everybody does what he should, or one thing too early. */
+function conduct({ conduct: told }: Invariants, { member, term, wrong }: Of<'conduct'>): void {
+  const asked = fromText('a read');
+  const nowNs = term * 100 * nsPerSecond;
+  const follower = other(member);
+  told.onCampaign(member, term, wrong === 'appliedBeforeCampaign' ? 7 : 0);
+  told.onVote(follower, term, member, wrong === 'leaderStays' ? 0 : Infinity);
+  told.onLeader(member, term, nowNs);
+  told.onRenewal(other(member), wrong === 'leadersRenew' ? term - 1 : term, nowNs + 5 * nsPerSecond);
+  told.onHeartbeat(member, term, fromText('1'));
+  told.onReadAsked(member, term, follower, asked);
+  told.onHeartbeatAnswer(member, term, follower, fromText(wrong === 'confirmedReads' ? '1' : '2'));
+  told.onReadConfirmed(member, term, follower, asked, voters);
+  told.onClaim(4, 1n, nowNs, wrong === 'claimedLeases' ? nowNs - 1 : nowNs);
+  told.onShown(member, term, 7);
+  told.onFollowerCommit(member, wrong === 'shownEntries' && term % 2 === 0 ? 8 : 7, 7);
+  told.onAcknowledged(member, term, wrong === 'shownEntries' && term % 2 === 1 ? 8 : 7);
+  told.onApply(member, 7, !(wrong === 'logFirst' && term % 2 === 0));
+  told.onRepaired(member, 9, wrong === 'logFirst' && term % 2 === 1 ? 8 : 9);
+  told.onCompacted(member, term, wrong === 'compactionRemoves' ? 1 : 0);
 }
 
 function tell(checks: Invariants, each: Seen, syncs: number): void {
@@ -126,6 +156,8 @@ function tell(checks: Invariants, each: Seen, syncs: number): void {
       });
     case 'restarts':
       return checks.onRecovered(member, each.term, each.vote, (index) => each.log[index] ?? -1);
+    case 'conduct':
+      return conduct(checks, each);
     case 'stops':
       return standing.onStopped(member, 'no log', 0);
     case 'panics':
@@ -158,8 +190,10 @@ function one<Kind extends Seen['kind']>(
 
 const other = (member: number): number => (member % 3) + 1;
 
-/** A guarantee without a mutant does not compile. */
-const mutants: Readonly<Record<InvariantName, (seen: readonly Seen[], pick: number) => readonly Seen[]>> = {
+/** A guarantee without a mutant does not compile. What is to happen in time takes a whole cluster: duties.test.ts. */
+const mutants: Readonly<
+  Record<Exclude<InvariantName, 'duties'>, (seen: readonly Seen[], pick: number) => readonly Seen[]>
+> = {
   electionSafety: one('leads', (each) => [each, { ...each, member: other(each.member) }]),
   logMatching: one('stores', (each) => [{ ...each, hash: each.hash + 1 }]),
   leaderCompleteness: one(
@@ -190,6 +224,14 @@ const mutants: Readonly<Record<InvariantName, (seen: readonly Seen[], pick: numb
   equalHashes: one('compacts', (each) => [{ ...each, hashes: [0, 0] }]),
   boundedQueues: one('works', (each) => [{ ...each, inflightMessages: inflightMessagesMax + 1 }]),
   goodDisk: one('works', (each) => [each, { kind: 'stops', member: each.member }]),
+  appliedBeforeCampaign: one('conduct', (each) => [{ ...each, wrong: 'appliedBeforeCampaign' }]),
+  leaderStays: one('conduct', (each) => [{ ...each, wrong: 'leaderStays' }]),
+  confirmedReads: one('conduct', (each) => [{ ...each, wrong: 'confirmedReads' }]),
+  leadersRenew: one('conduct', (each) => [{ ...each, wrong: 'leadersRenew' }]),
+  shownEntries: one('conduct', (each) => [{ ...each, wrong: 'shownEntries' }]),
+  logFirst: one('conduct', (each) => [{ ...each, wrong: 'logFirst' }]),
+  claimedLeases: one('conduct', (each) => [{ ...each, wrong: 'claimedLeases' }]),
+  compactionRemoves: one('conduct', (each) => [{ ...each, wrong: 'compactionRemoves' }]),
   noPanic: one('works', (each) => [each, { kind: 'panics', member: each.member }]),
 };
 
@@ -200,12 +242,15 @@ describe('what is seen of a cluster', () => {
     for (let seed = 1; seed <= numRuns; seed++) expect([...broken(story(seed))], `seed ${seed}`).toEqual([]);
   });
 
-  it.each(Object.keys(mutants) as InvariantName[])('is rejected with one thing changed: %s', (name) => {
-    fc.assert(
-      fc.property(fc.integer({ min: 1, max: 1_000_000 }), fc.nat(), (seed, pick) => {
-        expect([...broken(mutants[name](story(seed), pick))]).toContain(name);
-      }),
-      { numRuns },
-    );
-  });
+  it.each(Object.keys(mutants) as (keyof typeof mutants)[])(
+    'is rejected with one thing changed: %s',
+    (name) => {
+      fc.assert(
+        fc.property(fc.integer({ min: 1, max: 1_000_000 }), fc.nat(), (seed, pick) => {
+          expect([...broken(mutants[name](story(seed), pick))]).toContain(name);
+        }),
+        { numRuns },
+      );
+    },
+  );
 });

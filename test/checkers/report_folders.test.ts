@@ -96,6 +96,31 @@ describe('detcd check FOLDER', () => {
     expect(judged?.checks.find(({ name }) => name === 'watch: reliable')?.detail).toBe('1 event of 1 watch');
   });
 
+  it('reads reports of etcd 3.7, over many lines, with fields of its own', () => {
+    const keys = (fields: object): object => ({
+      ...get(2, 'a', '', 20, 2, 2),
+      Input: {
+        Type: 'range',
+        Range: { Start: 'a', End: '', Limit: 0, KeysOnly: true, Revision: 0, ...fields },
+        Txn: null,
+      },
+      Metadata: { Txn: null },
+    });
+    const indented = (operation: object): string => JSON.stringify(operation, null, 2);
+    const right = report('right-3.7', {
+      'client-1': { operations: first.map(indented) },
+      'client-2': { operations: [indented(keys({ Unknown: [{ Value: 0 }] }))] },
+    });
+    expect(detcdHere('check', right)).toMatchObject({ code: 0, err: '' });
+    const odd = report('odd-3.7', {
+      'client-1': { operations: [...first, keys({ Reverse: true })].map(indented) },
+    });
+    expect(detcdHere('check', odd)).toMatchObject({
+      code: 2,
+      err: expect.stringContaining('line 61: expected field Input.Range.Reverse to be left out') as string,
+    });
+  });
+
   it('takes the folder of a single client', () => {
     const folder = report('single', { 'client-1': { operations: first } });
     expect(detcdHere('check', join(folder, 'client-1')).code).toBe(0);

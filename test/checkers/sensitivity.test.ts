@@ -11,6 +11,7 @@ import { nsPerSecond } from '../../core/limits.ts';
 import { leaseGuarantees } from '../../sim/checkers/leases.ts';
 import { sessionGuarantees } from '../../sim/checkers/sessions.ts';
 import { drawFrom } from './linearizability/histories.ts';
+import { mayBeOld } from './store/naive_store.ts';
 import { realStoreHistory } from './store/real_store.ts';
 
 const numRuns = Number(process.env['DETCD_RUNS'] ?? 40);
@@ -47,6 +48,7 @@ describe('sessions', () => {
       const later = history.filter((each) =>
         history.some(
           (other) =>
+            !mayBeOld(each.input) &&
             other.process === each.process &&
             (other.returnNs ?? Infinity) < each.callNs &&
             revisionOf(each) > 0 &&

@@ -14,7 +14,15 @@ import { DiskBench } from '../world/disk/host.ts';
 function started(scenarioName: string, seed: string): OpenRun {
   const scenario = findScenario(scenarioName);
   if (scenario === undefined) throw new Error(`there is no ${scenarioName}`);
-  return openRun({ scenario, seed, members: 3, clients: 3, durationMs: 20_000, interventions: [] });
+  return openRun({
+    scenario,
+    seed,
+    members: 3,
+    clients: 3,
+    durationMs: 20_000,
+    interventions: [],
+    knobs: {},
+  });
 }
 
 function processOf(run: OpenRun, member: number) {
@@ -141,4 +149,24 @@ describe('a clean stop', () => {
     expect(processOf(run, 1).isUp).toBe(false);
     expect(run.terminate(1)).toBe(false);
   });
+});
+
+it('a directory of a cluster with users goes on: clients have the rights of its root', () => {
+  const run = started('auth-churn', '1');
+  run.runUntil(4000 * nsPerMs);
+  expect(processOf(run, 2).requireMember().state?.auth.enabled).toBe(true);
+  expect(run.terminate(2)).toBe(true);
+  const image = imageOf(run, 2);
+  const { node, cluster } = examined(image).wal;
+  const next = openRun({
+    scenario: findScenario('calm-days') as NonNullable<ReturnType<typeof findScenario>>,
+    seed: '1',
+    members: 1,
+    durationMs: 2000,
+    interventions: [],
+    imported: [{ ...image, node, cluster }],
+  });
+  const { info } = next.close();
+  expect(info.verdict.violations).toEqual([]);
+  expect(info.summary.operations.ok).toBeGreaterThan(10);
 });

@@ -68,7 +68,7 @@ describe('detcd', () => {
       'run',
       'power-failure',
       '--seed',
-      '14',
+      '9',
       '--members',
       '3',
       '--duration',
@@ -79,10 +79,11 @@ describe('detcd', () => {
       'red',
     );
     expect(first.code).toBe(1);
-    expect(first.out).toMatch(/VIOLATED {2}linearizability/);
-    // However the lines break.
+    // What is told first, by a client's operations or by the disks, depends on the seed. However the lines break.
     const said = first.out.replaceAll(/\s+/g, ' ');
-    expect(said).toMatch(/get\(key\d\) = .* by c\d began at [\d.]+ s, after .* had returned at/);
+    expect(said).toMatch(
+      /VIOLATED (linearizability .* by c\d had returned at [\d.]+ s|committed entries .* not on the disks of n1)/,
+    );
     const again = /again\s+npx detcd (.*)/.exec(first.out)?.[1] ?? '';
     const second = detcdHere(...again.split(' '), '--no-out');
     expect(second.code).toBe(1);

@@ -13,7 +13,7 @@ import { dumpWal } from '../../scenarios/cli/data_directory.ts';
 import { logsText } from '../../scenarios/cli/dump_logs.ts';
 import { entryWords } from '../../scenarios/cli/entry_text.ts';
 import { writeImage } from '../../scenarios/cli/export.ts';
-import { readDirectory } from '../../scenarios/cli/import_directory.ts';
+import { firstDifference, type ImportedMember, readDirectory } from '../../scenarios/cli/import_directory.ts';
 import { loadImage } from '../../sim/world/disk/image.ts';
 import { DiskBench } from '../world/disk/host.ts';
 import { memberDirectory, node } from './member_directory.ts';
@@ -234,6 +234,28 @@ describe('detcd import', () => {
       ],
       shown,
     );
+  });
+});
+
+it('a directory of a later etcd is refused: what its entries say is not known here', () => {
+  const newer = join(folder, 'newer');
+  writeImage(newer, memberDirectory('baz', '3.6.0'));
+  const { err, code } = detcdHere('import', newer);
+  expect(code).toBe(1);
+  expect(err).toContain('newerVersion');
+  expect(err).toContain('found 3.6.0');
+});
+
+describe('members of one cluster', () => {
+  const member = (path: string, foo: string): ImportedMember => {
+    const directory = { ...memberDirectory(foo), node, cluster: 1n };
+    return { path, directory, examined: {} as ImportedMember['examined'] };
+  };
+
+  it('hold the same under every key at every revision, or it is said where not', () => {
+    expect(firstDifference([member('m1', 'baz'), member('m2', 'baz')])).toBeNull();
+    const three = [member('m1', 'baz'), member('m2', 'baz'), member('m3', 'other')];
+    expect(firstDifference(three)).toBe('m1 and m3 differ in the key "foo", at revision 3');
   });
 });
 

@@ -1,9 +1,12 @@
+import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import { env, execPath } from 'node:process';
 import { dirname, join, relative } from 'node:path';
 import { expect, it } from 'vitest';
+import { version } from '../../core/version.ts';
 import { listedScenarios } from '../../scenarios/cli/listed_scenarios.ts';
 import { root } from '../tidy/sources.ts';
-import { detcdIn } from './run_here.ts';
+import { bin, detcdIn } from './run_here.ts';
 
 /** What Node loads before a built module runs: all that it imports, and what that imports. Paths below `built`. */
 function loadedBy(built: string, module: string): string[] {
@@ -32,4 +35,18 @@ it('`detcd --help` loads the command line alone', () => {
 it('`detcd list` is quick, too: the build has worked out what it shows', () => {
   expect(loadedBy('program', 'parts/list.js')).not.toContain('parts/simulator.js');
   expect(JSON.parse(detcdIn('.', 'list', '--json').out)).toEqual(listedScenarios);
+});
+
+it('a swarm does not load what only `detcd check` needs', () => {
+  expect(loadedBy('program', 'parts/check.js')).toContain('parts/judge.js');
+  expect(loadedBy('program', 'swarm_thread.js')).not.toContain('parts/judge.js');
+});
+
+it('starts with a compile cache, and without one where Node has none or it can not be written', () => {
+  // A file where the folder should be.
+  const without = { ...env, NODE_COMPILE_CACHE: bin };
+  for (const each of [env, without, { ...env, NODE_DISABLE_COMPILE_CACHE: '1' }]) {
+    const { stdout, stderr } = spawnSync(execPath, [bin, '--version'], { encoding: 'utf8', env: each });
+    expect([stdout, stderr]).toEqual([`${version}\n`, '']);
+  }
 });

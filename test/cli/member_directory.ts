@@ -105,8 +105,11 @@ const normal: readonly Uint8Array[] = [
   text('\u0001 neither'),
 ];
 
-/** A member's directory, written by our own log, snapshots and backend: several log files, one snapshot, every bucket. */
-export function memberDirectory(): DiskImage {
+/**
+ * A member's directory, written by our own log, snapshots and backend: several log files, one snapshot, every bucket. `foo`: what its database has
+ * under that key at last; `version`: of its cluster.
+ */
+export function memberDirectory(foo = 'baz', version = '3.4.0'): DiskImage {
   const bench = new DiskBench('tools');
   const { disk } = bench;
   disk.makeDirectory('member');
@@ -145,7 +148,7 @@ export function memberDirectory(): DiskImage {
   const replaced = makeEntry(3, 18, EntryType.normal, put('after', 'the election'));
   wal.save({ term: 3, vote: ids.local(0n), commit: 17 }, [replaced]);
   settle();
-  fill(backend);
+  fill(backend, foo, version);
   settle();
   return imageAfterCrash(disk, 'keep', new RandomStream('tools'));
 }
@@ -163,13 +166,13 @@ function kvBytes(key: string, value: string, revision: number, version: number, 
   return writer.finish();
 }
 
-function fill(backend: Backend): void {
+function fill(backend: Backend, foo: string, version: string): void {
   const tx = backend.lock();
   for (const bucket of Object.values(Buckets)) tx.createBucket(bucket);
   const revision = (main: number, sub: number, tombstone = false) =>
     fromBytes(encodeRevision({ main, sub }, tombstone));
   tx.put(Buckets.key, revision(2, 0), kvBytes('foo', 'bar', 2, 1));
-  tx.put(Buckets.key, revision(3, 0), kvBytes('foo', 'baz', 3, 2, 0x32695410dcc0ca06n));
+  tx.put(Buckets.key, revision(3, 0), kvBytes('foo', foo, 3, 2, 0x32695410dcc0ca06n));
   tx.put(Buckets.key, revision(3, 1, true), message([1, 'x']));
   tx.put(Buckets.meta, fromText('consistent_index'), Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 17));
   tx.put(Buckets.meta, fromText('finishedCompactRev'), encodeRevision({ main: 2, sub: 0 }, false));
@@ -185,7 +188,7 @@ function fill(backend: Backend): void {
   );
   tx.put(Buckets.authRoles, fromText('readers'), message([1, 'readers'], [2, message([2, 'a'], [3, 'b'])]));
   tx.put(Buckets.alarm, fromBytes(message([1, node], [2, 1])), text(''));
-  tx.put(Buckets.cluster, fromText('clusterVersion'), text('3.4.0'));
+  tx.put(Buckets.cluster, fromText('clusterVersion'), text(version));
   tx.put(Buckets.members, fromText(node.toString(16)), text(member));
   tx.put(Buckets.membersRemoved, fromText(other.toString(16)), text('removed'));
   backend.unlock();

@@ -22,6 +22,9 @@ export function detcdIn(folder: string, ...args: string[]): Ran {
     cwd: folder,
     encoding: 'utf8',
     maxBuffer: 2 ** 28,
+    // Vitest can't end a test that waits here.
+    timeout: 180_000,
+    killSignal: 'SIGKILL',
   });
   return { code: child.status, out: child.stdout, err: child.stderr };
 }

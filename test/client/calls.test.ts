@@ -111,6 +111,12 @@ describe('what is sent again', () => {
     expect(world.client.endpoint).toBe(1);
   });
 
+  it('what every member would say is not asked of another', () => {
+    const add = { kind: 'member_add', member_add: { peerURLs: [value] } } as const;
+    expect(reactionTo(add, errors.unhealthy)).toBe('giveUp');
+    expect(reactionTo(add, errors.noLeader)).toBe('elsewhere');
+  });
+
   it('a renewal of a lease is repeated, but stays open if a first attempt may have renewed it', () => {
     const world = new Scripted();
     const renewal = world.run(world.etcd.leaseKeepAlive(5n));

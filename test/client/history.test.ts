@@ -20,7 +20,7 @@ function ended(seed: string): { readonly cluster: Cluster; readonly verdict: () 
   const mix = etcdMixes.EtcdPutDeleteLease;
   const workload = roles(
     [{ clients: 1, workload: watchReaders(etcdTrafficRange) }],
-    etcdTraffic({ mix, pauseMeanMs: 10 }),
+    etcdTraffic({ mix, pauseMeanMs: 10, anyCallsPer100: 0 }),
   );
   for (const client of cluster.clients) client.start(workload(client.workloadClient));
   runMs(cluster, 2800);

@@ -11,6 +11,7 @@ import type { Observed } from '../../sim/run/scenario.ts';
 import { argument, Kind, statusNames } from '../../sim/trace/kinds.ts';
 import type { Trace } from '../../sim/trace/trace.ts';
 import { RandomStream } from '../../sim/world/random.ts';
+import { runs } from '../runs.ts';
 
 const calm: Scenario = {
   name: 'paced',
@@ -52,7 +53,10 @@ const mixes = {
   'multi-key': (loop: 'open' | 'closed') => multiKeyTxns({ mix: { write: 1 }, loop, pauseMeanMs: 100 }),
 };
 
-describe.each(Object.entries(mixes))('%s', (_name, mixed) => {
+/** One of them in `npm test`, all in the long checks. */
+const tried = Object.entries(mixes).slice(0, runs(1, 3));
+
+describe.each(tried)('%s', (_name, mixed) => {
   it('asks a slow cluster less in a closed loop, and more in an open one', () => {
     const [closedWell, closedSlow] = [lateCalls(mixed('closed'), false), lateCalls(mixed('closed'), true)];
     expect(closedSlow).toBeLessThan(0.6 * closedWell);
@@ -118,7 +122,7 @@ describe('keys of a mix', () => {
 
   it('are those that were chosen: a hot spot, and its absence', () => {
     const mix = { put: 1 };
-    const options = { mix, keys: 10, pauseMeanMs: 20 };
+    const options = { mix, keys: 10, pauseMeanMs: 20, anyCallsPer100: 0 };
     const hotSpot = { kind: 'hotSpot', hotKeys: 1, hotPercent: 90 } as const;
     expect(shareOfFirst(etcdTraffic({ ...options, keyChoice: hotSpot }))).toBeGreaterThan(0.85);
     expect(shareOfFirst(etcdTraffic(options))).toBeLessThan(0.2);

@@ -59,7 +59,7 @@ function expectAcknowledged(cluster: Cluster, { lines }: Heard): void {
   expect(looked).toBeGreaterThan(50);
 }
 
-const seeds = Array.from({ length: runs(2, 20) }, (_, i) => String(i + 1));
+const seeds = Array.from({ length: runs(1, 20) }, (_, i) => String(i + 1));
 
 describe.each(seeds)('watches, seed %s', (seed) => {
   it('go on across crashes of the members that serve them, with nothing twice and nothing missed', () => {

@@ -12,6 +12,7 @@ import { watchResponseKind } from '../../sim/checkers/history/etcd_history.ts';
 import { openRun, runScenario } from '../../sim/etcd/run.ts';
 import type { Scenario, Workload } from '../../sim/etcd/scenario.ts';
 import { RandomStream } from '../../sim/world/random.ts';
+import { isThorough } from '../runs.ts';
 
 type Range = typeof etcdTrafficRange;
 
@@ -33,7 +34,10 @@ function stormy(range: Range, traffic: Workload): Scenario {
   return { ...crashStorm, name: 'stormy', clients: 6, durationMs: 4000, workload };
 }
 
-describe.each(traffics)('%s in a storm of crashes', (_name, range, traffic) => {
+/** A few of them in `npm test`, all in the long checks. */
+const tried = traffics.filter((_, position) => isThorough || position % 3 === 0);
+
+describe.each(tried)('%s in a storm of crashes', (_name, range, traffic) => {
   const scenario = stormy(range, traffic);
 
   it('passes, and gives the same run for the same seed', () => {

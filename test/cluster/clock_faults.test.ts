@@ -10,7 +10,7 @@ import { kindsOf, passed, rows, timeOf, troubled } from './one_trouble.ts';
 const second = 1_000_000_000;
 
 /** Linearizable reads have rounds of heartbeats of their own. */
-const writes = { workload: registers({ ...mixedRegisters, get: 0, pauseMeanMs: 40 }) };
+const writes = { workload: registers({ ...mixedRegisters, get: 0, pauseMeanMs: 40, anyCallsPer100: 0 }) };
 
 /** When a member sent its rounds of heartbeats to another one, between two times. */
 function heartbeatsOf(file: RunFile, from: number, [first, last]: readonly [number, number]): number[] {

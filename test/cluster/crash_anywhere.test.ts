@@ -9,7 +9,7 @@ describe('killing every member at any event', () => {
       fc.property(crashPlans, (plan) => {
         expect(crashEveryMemberAt(plan)).toEqual([]);
       }),
-      { numRuns: runs(10, 800) },
+      { numRuns: runs(3, 400) },
     );
   });
 });

@@ -17,8 +17,8 @@ function run(request: Pick<RunRequest, 'scenario' | 'seed'> & Partial<RunRequest
   return runScenario({ ...short, ...request });
 }
 
-/** A twelfth of the catalogue in `npm test`; all of it in the long checks. */
-const tried = catalogue.filter((_, position) => isThorough || position % 12 === 0);
+/** A part of the catalogue in `npm test`; all of it in the long checks. */
+const tried = catalogue.filter((_, position) => isThorough || position % 40 === 0);
 
 describe.each(tried)('$name', (scenario) => {
   it('gives the same file for the same seed, and another for another seed', () => {
@@ -55,7 +55,7 @@ describe('a run', () => {
     expect(seeds.some(inWireMode)).toBe(true);
     expect(seeds.every(inWireMode)).toBe(false);
     for (const seed of seeds) {
-      expect(run({ scenario: calm, seed, durationMs: 2000 }).info.verdict.violations).toEqual([]);
+      expect(run({ scenario: calm, seed, durationMs: 1000 }).info.verdict.violations).toEqual([]);
     }
   });
 

@@ -251,8 +251,8 @@ describe('without restriction', () => {
     cluster.intervene({ kind: 'diskWipe', member: 3 });
     expect(cluster.intervene(restart(3))).toBe(true);
     const disk = cluster.processes[2]?.disk as VirtualDisk;
-    // Its directory is durable by now, its log not yet.
-    while (disk.durableFiles().length === 0) wait(0.1);
+    // Its directory is durable when the log gets its name, and the name is not yet.
+    while (disk.list('member/wal').length === 0) wait(0.1);
     cluster.intervene(crash(3));
     expect(disk.list('').length).toBeGreaterThan(0);
     expect(disk.list('member/wal')).toEqual([]);

@@ -73,7 +73,22 @@ function* theRest(story: Story): Script {
   story.reached('all was done');
 }
 
+/** What bad clients do, and somebody who repeats members' messages. */
+function* badUsers(story: Story): Script {
+  const leader = story.leader();
+  const [one = 0, two = 0] = story.others(leader);
+  story.sendHostile(1, 20);
+  story.deafClient(1);
+  story.forge(leader, one, 'MsgApp', { last: 2, reaches: two });
+  story.forge(one, leader, 'MsgAppResp', { percent: 50 });
+  yield* story.until(() => story.vanish(2), 1000);
+  yield* story.sleep(500);
+  story.deafClient(1, false);
+  story.comeBack(2);
+}
+
 const stories = [
+  { what: 'bad users', trouble: badUsers, members: 3 },
   { what: 'links, clocks, clients and processes', trouble: everything, members: 3 },
   { what: 'disks and members', trouble: theRest, members: 5 },
 ];

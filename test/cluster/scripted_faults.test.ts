@@ -105,7 +105,7 @@ describe('links for some message types', () => {
 
 describe('a slow client', () => {
   const reads = watchReaders({ key: bytes('\0'), range_end: bytes('\0'), watches: 1, watchMeanMs: 60_000 });
-  const writes = registers({ ...mixedRegisters, pauseMeanMs: 1 });
+  const writes = registers({ ...mixedRegisters, pauseMeanMs: 1, anyCallsPer100: 0 });
   const workload: Workload = (client) => (client.number === 1 ? reads(client) : writes(client));
   const slowFirst = { workload, durationMs: 2600, clients: 3 };
 

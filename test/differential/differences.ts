@@ -50,6 +50,12 @@ function isRefusedByAuth(response: ClientResponse): boolean {
   return response.kind === 'error' && authRefusals.includes(response.message);
 }
 
+/** What etcd 3.4 does for anybody, or for whoever has signed in. */
+const freeIn34: ReadonlySet<string> = new Set<ClientRequest['kind']>([
+  ...(['compact', 'lease_grant', 'lease_revoke', 'lease_keep_alive', 'lease_time_to_live'] as const),
+  ...(['lease_leases', 'member_list', 'alarm', 'status', 'move_leader'] as const),
+]);
+
 function isActivation(request: ClientRequest): request is Extract<ClientRequest, { readonly kind: 'alarm' }> {
   return request.kind === 'alarm' && request.alarm.action === 'ACTIVATE';
 }
@@ -157,9 +163,8 @@ export const differences: readonly Difference[] = [
       names.authIsOn && request.kind === 'create' && request.create.range_end === '\0',
   },
   {
-    name: 'the time to live of a lease under auth',
-    explains: ({ request, ours }, theirs) =>
-      request.kind === 'lease_time_to_live' && isRefusedByAuth(ours) && theirs.kind === 'lease_time_to_live',
+    name: 'rights that 3.4 does not ask for',
+    sparesEtcd: ({ request, ours }) => isRefusedByAuth(ours) && freeIn34.has(request.kind),
   },
   tokensWhileAuthIsOff,
   signingInWithAToken,

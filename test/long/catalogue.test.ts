@@ -3,9 +3,8 @@ import { catalogue } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../sim/etcd/run.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 
-/** Some goals are rare: fewer would miss them. */
-const seedsPerScenario = 19;
-const seeds = Array.from({ length: seedsPerScenario }, (_, i) => String(i + 1));
+/** What CI has time for; more where a goal is rare. */
+const seeds = { least: 8, most: 19 };
 
 function shown({ scenario, seed, verdict }: RunInfo): string {
   const first =
@@ -13,18 +12,18 @@ function shown({ scenario, seed, verdict }: RunInfo): string {
   return `${scenario} seed ${seed}: ${first ?? ''}`;
 }
 
-describe(`${seedsPerScenario} seeds of every scenario`, () => {
+describe(`at least ${seeds.least} seeds of every scenario`, () => {
   it.each(catalogue)('$name: all pass, digests differ, each goal is reached by some seed', (scenario) => {
-    const infos = seeds.map((seed) => runScenario({ scenario, seed }).info);
+    const infos: RunInfo[] = [];
+    const missed = new Set(scenario.sometimes.map(({ goal }) => goal));
+    while (infos.length < (missed.size > 0 ? seeds.most : seeds.least)) {
+      const { info } = runScenario({ scenario, seed: String(infos.length + 1) });
+      for (const { goal, reached } of info.sometimes) if (reached) missed.delete(goal);
+      infos.push(info);
+    }
     expect(infos.filter(({ verdict }) => !verdict.passed).map(shown)).toEqual([]);
     expect(new Set(infos.map(({ digest }) => digest)).size).toBe(infos.length);
-    const missed = scenario.sometimes
-      .map(({ goal }) => goal)
-      .filter(
-        (goal) =>
-          !infos.some(({ sometimes }) => sometimes.some((mark) => mark.goal === goal && mark.reached)),
-      );
-    expect(missed).toEqual([]);
+    expect([...missed]).toEqual([]);
   });
 });
 

@@ -1,6 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { World, type WorldOptions } from './world.ts';
+import { runs } from '../runs.ts';
 
 const calmTurnsMax = 600;
 
@@ -62,7 +63,7 @@ describe('liveness', () => {
         for (const decision of history) world.decide(decision);
         expect(turnsToCommit(world)).toBeLessThanOrEqual(calmTurnsMax);
       }),
-      { numRuns: 60, seed: 5468, endOnFailure: true },
+      { numRuns: runs(25, 300), seed: 5468, endOnFailure: true },
     );
   });
 
@@ -86,7 +87,7 @@ describe('liveness', () => {
           expect(leader?.raw.term).toBe(term);
         }
       }),
-      { numRuns: 60, seed: 8501, endOnFailure: true },
+      { numRuns: runs(25, 300), seed: 8501, endOnFailure: true },
     );
   });
 

@@ -9,6 +9,7 @@ import {
   EntryType,
   makeEntry,
   quoteBytes,
+  SharedByEntry,
 } from '../../core/raft/entry.ts';
 import {
   appendToLog,
@@ -130,6 +131,20 @@ describe('the raft log', () => {
       expect.objectContaining({ code: 'compacted' }),
       expect.objectContaining({ code: 'unavailable' }),
     ]);
+  });
+});
+
+describe('what follows from an entry', () => {
+  it('is worked out once for all who have it, and anew for whoever has other bytes', () => {
+    let count = 0;
+    const sums = new SharedByEntry(({ term, data }) => [++count, term, ...data]);
+    const entry = (term: number, ...data: number[]): Entry =>
+      makeEntry(term, 7, EntryType.normal, new Uint8Array(data));
+    const first = sums.of(entry(1, 5, 6));
+    expect(sums.of(entry(1, 5, 6))).toBe(first);
+    expect(sums.of(entry(1, 5, 9))).toEqual([2, 1, 5, 9]);
+    expect(sums.of(entry(2, 5, 9))).toEqual([3, 2, 5, 9]);
+    expect(sums.of(makeEntry(2, 7, EntryType.confChange, new Uint8Array([5, 9])))[0]).toBe(4);
   });
 });
 

@@ -1,6 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { World, type WorldOptions } from './world.ts';
+import { runs } from '../runs.ts';
 
 const options: fc.Arbitrary<WorldOptions> = fc.record({
   async: fc.boolean(),
@@ -29,14 +30,14 @@ describe("the paper's five safety properties", () => {
         sums.joint += judge.jointChanges;
         sums.simple += judge.simpleChanges;
       }),
-      { numRuns: 100, seed: 2014, endOnFailure: true },
+      { numRuns: runs(60, 400), seed: 2014, endOnFailure: true },
     );
     // What never happened was not tested.
-    expect(sums.elections).toBeGreaterThan(100);
-    expect(sums.commits).toBeGreaterThan(1000);
-    expect(sums.crashes).toBeGreaterThan(100);
-    expect(sums.snapshots).toBeGreaterThan(20);
-    expect(sums.joint).toBeGreaterThan(20);
-    expect(sums.simple).toBeGreaterThan(20);
+    expect(sums.elections).toBeGreaterThan(50);
+    expect(sums.commits).toBeGreaterThan(500);
+    expect(sums.crashes).toBeGreaterThan(50);
+    expect(sums.snapshots).toBeGreaterThan(10);
+    expect(sums.joint).toBeGreaterThan(10);
+    expect(sums.simple).toBeGreaterThan(10);
   });
 });

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { errors, outcomeOf } from '../../core/api/errors.ts';
+import type { RequestOp } from '../../core/api/kv.ts';
 import type { ClientRequest } from '../../core/api/rpcs.ts';
 import { type Message, MessageType } from '../../core/raft/message.ts';
 import { growthBytes } from '../../core/server/apply.ts';
@@ -14,7 +15,7 @@ const activate = (alarm: 'NOSPACE' | 'CORRUPT', member = 1): ClientRequest => ({
 const compact = (revision: number): ClientRequest => ({ kind: 'compact', compact: { revision } });
 const defragment: ClientRequest = { kind: 'defragment', defragment: {} };
 
-function txn(...success: readonly ReturnType<typeof put | typeof del | typeof get>[]): ClientRequest {
+function txn(...success: readonly RequestOp[]): RequestOp {
   return { kind: 'txn', txn: { compare: [], success, failure: [] } };
 }
 
@@ -60,7 +61,13 @@ describe('the quota', () => {
     cluster.ask(one, put('x'));
     cluster.ask(one, grant(5n, 100));
     cluster.ask(one, activate('NOSPACE'));
-    for (const growing of [put('y'), txn(put('y')), txn(get('x'), put('y')), grant(6n, 100)]) {
+    for (const growing of [
+      put('y'),
+      txn(put('y')),
+      txn(get('x'), put('y')),
+      txn(txn(put('y'))),
+      grant(6n, 100),
+    ]) {
       expect(cluster.ask(one, growing)).toEqual(errors.noSpace);
     }
     const allowed = [get('x'), txn(get('x')), txn(del('x')), del('x'), compact(2), defragment, revoke(5n)];
@@ -156,19 +163,19 @@ describe('the order of appliers', () => {
       const answer = cluster.ask(one, login(name));
       return answer.kind === 'authenticate' ? answer.authenticate.token : text('none');
     };
-    const alice = signedIn('alice');
+    const [alice, root] = [signedIn('alice'), signedIn('root')];
     const forbidden = put('not mine', 'x', 77n);
     // Backend last: without permission nobody learns that the lease is missing.
     expect(cluster.ask(one, forbidden, alice)).toEqual(errors.permissionDenied);
     expect(cluster.ask(one, put('mine', 'x', 77n), alice)).toEqual(errors.leaseNotFound);
     // Capped before auth.
-    cluster.ask(one, activate('NOSPACE'), alice);
+    cluster.ask(one, activate('NOSPACE'), root);
     expect(cluster.ask(one, forbidden, alice)).toEqual(errors.noSpace);
     // Corrupt before capped.
-    cluster.ask(one, activate('CORRUPT'), alice);
+    cluster.ask(one, activate('CORRUPT'), root);
     expect(cluster.ask(one, forbidden, alice)).toEqual(errors.corrupt);
-    cluster.ask(one, disarm('CORRUPT', 1), alice);
-    cluster.ask(one, disarm('NOSPACE', 1), alice);
+    cluster.ask(one, disarm('CORRUPT', 1), root);
+    cluster.ask(one, disarm('NOSPACE', 1), root);
     expect(cluster.ask(one, forbidden, alice)).toEqual(errors.permissionDenied);
   });
 
@@ -185,6 +192,6 @@ describe('the order of appliers', () => {
     cluster.run(1000);
     expect(cluster.ask(leader, put('not mine'), alice)).toEqual(errors.permissionDenied);
     cluster.run(500);
-    expect(cluster.ask(leader, alarms)).toMatchObject({ alarm: { alarms: [] } });
+    expect(cluster.ask(leader, alarms, alice)).toMatchObject({ alarm: { alarms: [] } });
   });
 });

@@ -1,9 +1,12 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { errors } from '../../core/api/errors.ts';
+import type { RequestOp } from '../../core/api/kv.ts';
 import type { ClientRequest } from '../../core/api/rpcs.ts';
 import type { ByteString } from '../../core/base/bytes.ts';
 import { MessageType } from '../../core/raft/message.ts';
-import { JwtTokens } from '../../core/store/auth/tokens.ts';
+import { applyAuthRequest } from '../../core/server/apply_auth.ts';
+import { JwtTokens, unprotectedHasher } from '../../core/store/auth/tokens.ts';
+import { AuthBench } from '../store/auth/support.ts';
 import { toySigner } from '../store/auth/toy_signer.ts';
 import { LocalCluster, type LocalClusterParts } from './local_cluster.ts';
 import type { LocalMember } from './local_member.ts';
@@ -88,12 +91,16 @@ describe('tokens', () => {
     expect(cluster.ask(leader, get('mine'), alice)).toEqual(errors.invalidAuthToken);
   });
 
-  it('a lease can be kept alive when the token is over', () => {
+  it('a lease can be kept alive as long as the token is good, which each renewal makes last', () => {
     const { cluster, leader } = withAuth(1);
     const alice = signIn(cluster, leader, 'alice');
     cluster.ask(leader, grant(7n, 1000), alice);
+    for (let i = 0; i < 3; i++) {
+      cluster.run(200_000);
+      expect(cluster.ask(leader, keepAlive(7n), alice)).toMatchObject({ lease_keep_alive: { TTL: 1000 } });
+    }
     cluster.run(301_000);
-    expect(cluster.ask(leader, keepAlive(7n), alice)).toMatchObject({ lease_keep_alive: { TTL: 1000 } });
+    expect(cluster.ask(leader, keepAlive(7n), alice)).toEqual(errors.invalidAuthToken);
   });
 
   it('a JWT goes stale with any change of auth', () => {
@@ -107,6 +114,60 @@ describe('tokens', () => {
     expect(cluster.ask(follower, put('mine'), alice).kind).toBe('put');
     cluster.ask(leader, addRole('another'), root);
     expect(cluster.ask(follower, put('mine'), alice)).toEqual(errors.authOldRevision);
+  });
+});
+
+describe('what is not looked at again when it is committed', () => {
+  it('is looked at before, and made sure of: a right that another member knows of already counts', () => {
+    const { cluster, leader } = withAuth();
+    const root = signIn(cluster, leader, 'root');
+    const [follower] = cluster.followers();
+    if (follower === undefined) throw new Error('three members');
+    const alice = signIn(cluster, follower, 'alice');
+    cluster.ask(leader, grant(7n, 1000), root);
+    cluster.ask(leader, put('hers', 'v', 7n), root);
+    const requests: readonly ClientRequest[] = [
+      { kind: 'compact', compact: { revision: 1 } },
+      keepAlive(7n),
+      { kind: 'member_update', member_update: { ID: 1n, peerURLs: [text('http://n1:2380')] } },
+    ];
+    for (const request of requests)
+      expect(cluster.ask(follower, request, alice)).toEqual(errors.permissionDenied);
+    follower.stalled = true;
+    const toRoot = { user: text('alice'), role: text('root') };
+    cluster.ask(leader, { kind: 'user_grant_role', user_grant_role: toRoot }, root);
+    const ids = requests.map((request) => follower.request(request, alice));
+    cluster.run(300);
+    expect(ids.filter((id) => follower.answers.has(id))).toEqual([]);
+    follower.stalled = false;
+    cluster.run(500);
+    const [compacted, renewed, updated] = ids.map((id) => follower.answers.get(id));
+    expect([compacted?.kind, updated?.kind]).toEqual(['compact', 'member_update']);
+    // What is about keys asks for a fresh look at who asks: clients then try again.
+    expect(renewed).toEqual(errors.authOldRevision);
+  });
+
+  it('a transaction whose keys are all in nested ones is refused if rights changed on its way', () => {
+    const { cluster, leader } = withAuth();
+    const root = signIn(cluster, leader, 'root');
+    const [follower] = cluster.followers();
+    if (follower === undefined) throw new Error('three members');
+    const alice = signIn(cluster, follower, 'alice');
+    const txnOf = (success: readonly RequestOp[]): RequestOp => ({
+      kind: 'txn',
+      txn: { compare: [], success, failure: [] },
+    });
+    const nested = txnOf([txnOf([put('mine')])]);
+    expect(cluster.ask(follower, nested, alice).kind).toBe('txn');
+    const held: Parameters<LocalCluster['deliver']>[1][] = [];
+    cluster.filter = (message) => message.type !== MessageType.prop || held.push(message) === 0;
+    const id = follower.request(nested, alice);
+    cluster.settle();
+    cluster.filter = () => true;
+    cluster.ask(leader, revokeRole, root);
+    for (const message of held) cluster.deliver(leader, message);
+    cluster.run(300);
+    expect(follower.answers.get(id)).toEqual(errors.authOldRevision);
   });
 });
 
@@ -186,7 +247,19 @@ describe('a member that starts again', () => {
     cluster.restart(leader);
     cluster.elect();
     cluster.run(10_000);
-    const answer = cluster.ask(leader, { kind: 'lease_leases', lease_leases: {} });
+    const root = signIn(cluster, leader, 'root');
+    const answer = cluster.ask(leader, { kind: 'lease_leases', lease_leases: {} }, root);
     expect(answer).toMatchObject({ lease_leases: { leases: [] } });
+  });
+});
+
+describe('applying', () => {
+  it('makes no hash for a user without a password: it would hold up each member for 100 ms', () => {
+    const { auth } = new AuthBench();
+    const hash = vi.spyOn(unprotectedHasher, 'hash');
+    const user_add = { name: text('guest'), options: { no_password: true } };
+    expect(applyAuthRequest(auth, { kind: 'user_add', user_add }, 1).kind).toBe('user_add');
+    expect(hash).not.toHaveBeenCalled();
+    hash.mockRestore();
   });
 });

@@ -237,6 +237,28 @@ describe('removing members', () => {
     expect(refusal(cluster.ask(leader, addMember(4)))).toBe('member_add');
     expect(refusal(cluster.ask(leader, removeMember(4)))).toBe('member_remove');
   });
+
+  it('the last voter stays, whatever the rules: a real etcd ends over it at every start', () => {
+    const cluster = new LocalCluster(1, { config: { strictReconfiguration: false } });
+    const leader = cluster.elect();
+    expect(cluster.ask(leader, removeMember(1))).toEqual(errors.memberNotEnoughStarted);
+    expect(leader.failures).toEqual([]);
+  });
+});
+
+it('ids that nobody has are looked up, and never remembered', () => {
+  const { cluster, leader } = settled();
+  for (let ID = 2n ** 63n; ID < 2n ** 63n + 9n; ID++) {
+    for (const request of [
+      { kind: 'member_remove', member_remove: { ID } },
+      { kind: 'member_update', member_update: { ID, peerURLs: [text('http://n9:2380')] } },
+      { kind: 'member_promote', member_promote: { ID } },
+    ] as const)
+      expect(refusal(cluster.ask(leader, request))).toBe(errors.memberNotFound.message);
+    const request = { kind: 'move_leader', move_leader: { targetID: ID } } as const;
+    expect(refusal(cluster.ask(leader, request))).toBe(errors.badLeaderTransferee.message);
+  }
+  for (const { config } of cluster.members) expect(config.ids.entries()).toEqual([]);
 });
 
 describe('messages that are not for this member', () => {

@@ -1,8 +1,10 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { decodeRaftRequest } from '../../core/api/raft_request.ts';
 import { type NodeId, nodeId } from '../../core/base/ids.ts';
+import type { RawNode } from '../../core/raft/node.ts';
 import { firstMemberId, WideIds } from '../../core/real/config/member_config.ts';
-import { ProposalIds, proposalPrefix } from '../../core/server/pending.ts';
+import { ProposalIds, proposalPrefix, Proposer } from '../../core/server/pending.ts';
 import { runs } from '../runs.ts';
 
 describe('the prefix of a member’s proposals', () => {
@@ -53,4 +55,20 @@ describe('ids of proposals', () => {
     const last = new ProposalIds(nodeId(63), () => []).next(Number.MAX_SAFE_INTEGER);
     expect(last).toBeLessThan(2 ** 53);
   });
+});
+
+it('a txn says that it is to be judged as etcd 3.4 does, if one of those may apply it', () => {
+  const proposed: Uint8Array[] = [];
+  const node = { leader: nodeId(1), propose: (data: Uint8Array) => void proposed.push(data) };
+  const txn = { compare: [], success: [], failure: [] };
+  for (const isAmongOthers of [false, true]) {
+    const proposer = new Proposer(
+      nodeId(1),
+      () => [],
+      () => isAmongOthers,
+    );
+    proposer.propose({ kind: 'txn', txn }, null, null, 0);
+    proposer.flush(node as unknown as RawNode, 0);
+  }
+  expect(proposed.map((data) => decodeRaftRequest(data).header.as34)).toEqual([undefined, true]);
 });

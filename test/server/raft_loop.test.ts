@@ -1,3 +1,4 @@
+import { releaseDelayAfterSnapshotMs } from '../../core/limits.ts';
 import { describe, expect, it } from 'vitest';
 import { nodeId } from '../../core/base/ids.ts';
 import { MessageType } from '../../core/raft/message.ts';
@@ -191,7 +192,7 @@ describe('a snapshot', () => {
     cluster.run(2000);
     const sent = cluster.sent.find(({ type }) => type === MessageType.snap);
     expect(sent).toMatchObject({ snapshot: { metadata: { index: applied } } });
-    const outbox = new SnapshotOutbox();
+    const outbox = new SnapshotOutbox(releaseDelayAfterSnapshotMs);
     outbox.begin(nodeId(2));
     expect(outbox.isQuiet(1e15)).toBe(false);
     outbox.end(nodeId(2), true, 1e15);

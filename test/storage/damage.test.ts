@@ -27,16 +27,16 @@ describe('a member that is started on one flipped bit refuses and names the file
 
   it('in the snapshot: it does without, for the log is there from its first entry on', () => {
     const seen = noDamage();
-    expect(flipBits(left, snapshot, someBits(bytesOf(snapshot), runs(80, 1)), seen)).toEqual([]);
+    expect(flipBits(left, snapshot, someBits(bytesOf(snapshot), runs(160, 1)), seen)).toEqual([]);
     expect(seen.refused).toBe(0);
   });
 
   it('in the database', () => {
     const seen = noDamage();
-    expect(flipBits(left, database, someBits(bytesOf(database), runs(71, 1)), seen)).toEqual([]);
-    expect(seen.refused).toBeGreaterThan(100);
+    expect(flipBits(left, database, someBits(bytesOf(database), runs(151, 1)), seen)).toEqual([]);
+    expect(seen.refused).toBeGreaterThan(50);
     // Free pages, and the older meta.
-    expect(seen.harmless).toBeGreaterThan(100);
+    expect(seen.harmless).toBeGreaterThan(50);
   });
 });
 

@@ -1,4 +1,4 @@
-import type { DiskErrorCode, Token } from '../../core/ports.ts';
+import type { BytesOnDemand, DiskErrorCode, Token } from '../../core/ports.ts';
 import { type DiskHost, VirtualDisk } from '../../sim/world/disk/disk.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 
@@ -33,11 +33,11 @@ export class FailingDisk extends VirtualDisk {
     return true;
   }
 
-  override write(path: string, offsetBytes: number, bytes: Uint8Array): void {
+  override write(path: string, offsetBytes: number, written: Uint8Array | BytesOnDemand): void {
     const { faults } = this;
     if (this.fails('write', path)) faults.writeErrorPer10k = 10_000;
     if (this.fails('full', path)) faults.fullAtBytes = 0;
-    super.write(path, offsetBytes, bytes);
+    super.write(path, offsetBytes, written);
     faults.writeErrorPer10k = 0;
     faults.fullAtBytes = Infinity;
   }

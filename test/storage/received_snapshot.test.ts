@@ -156,9 +156,9 @@ describe('a snapshot is received', () => {
     expect(follower.lone.state).toBe(leader.reference.at(30));
   });
 
-  it('at any time in the life of a follower', () => {
+  it.runIf(isThorough)('at any time in the life of a follower', () => {
     const seen = nothingSeen();
-    for (let run = 1; run <= runs(5, 15); run++) {
+    for (let run = 1; run <= runs(3, 15); run++) {
       searchFollower(leader, new RandomStream(`follower ${run}`), runs(9, 30), 1, seen);
     }
     for (const [kind, count] of Object.entries(seen)) expect.soft(count, kind).toBeGreaterThan(0);

@@ -6,7 +6,8 @@ const all = sources();
 const inRoom = (source: Source, ...roomsOf: string[]): boolean =>
   roomsOf.some((room) => source.path.startsWith(room));
 const isDeterministic = (source: Source): boolean =>
-  inRoom(source, 'core/', 'sim/', 'scenarios/') && !inRoom(source, 'core/real/', 'scenarios/cli/');
+  inRoom(source, 'core/', 'sim/', 'scenarios/') &&
+  !inRoom(source, 'core/real/', 'sim/programs/', 'scenarios/cli/');
 
 /** Floors of core/, lowest first: a file may import from its own floor's room and from lower floors. */
 const coreFloors = [
@@ -29,8 +30,9 @@ const simStoreys = [
   ['sim/faults/'],
   ['sim/trace/'],
   ['sim/run/', 'sim/checkers/'],
-  ['sim/search/'],
+  ['sim/search/', 'sim/system/'],
   ['sim/etcd/'],
+  ['sim/programs/'],
 ];
 
 function inRoomOf(path: string, rooms: readonly string[]): boolean {
@@ -82,7 +84,7 @@ describe('the house', () => {
         importsOf(source)
           .filter((target) => {
             if (/^(scenarios|viz|test)\//.test(target)) return true;
-            if (inRoom(source, 'sim/etcd/')) return false;
+            if (inRoom(source, 'sim/etcd/', 'sim/programs/')) return false;
             return target.startsWith('core/') ? !sharedCore.test(target) : target.startsWith('sim/etcd/');
           })
           .map((target) => `${source.path} imports ${target}`),
@@ -129,7 +131,7 @@ describe('the house', () => {
     expect(lines(wrong)).toBe('');
   });
 
-  it('only core/real, the command line, test and tools touch Node', () => {
+  it('only core/real, sim/programs, the command line, test and tools touch Node', () => {
     const wrong = all
       .filter((source) => isDeterministic(source) || inRoom(source, 'viz/'))
       .filter((source) => source.path !== 'viz/vite.config.ts')
@@ -141,6 +143,36 @@ describe('the house', () => {
     expect(lines(wrong)).toBe('');
   });
 });
+
+describe('printing', () => {
+  it('goes through core/real/host/printing.ts, which lets no terminal be commanded by what others wrote', () => {
+    const wrong = all.filter(
+      ({ path, code }) =>
+        /^(core|sim|scenarios)\//.test(path) &&
+        path !== 'core/real/host/printing.ts' &&
+        /\bstd(?:out|err)\.write\(|\bconsole\.\w+\(/.test(code),
+    );
+    expect(lines(wrong.map(({ path }) => path))).toBe('');
+  });
+
+  it('and files of others are opened by scenarios/cli/opened_file.ts', () => {
+    const wrong = all.filter(
+      ({ path, code }) =>
+        path.startsWith('scenarios/cli/') &&
+        !readsOwnFiles.has(path) &&
+        /\b(?:readFileSync|gunzipSync)\(/.test(code),
+    );
+    expect(lines(wrong.map(({ path }) => path))).toBe('');
+  });
+});
+
+/** The page that was built; a scenario, which is a program of the person's own; the seeds of its tests. */
+const readsOwnFiles = new Set([
+  'scenarios/cli/opened_file.ts',
+  'scenarios/cli/run_files.ts',
+  'scenarios/cli/scenario_file.ts',
+  'scenarios/cli/sim_test.ts',
+]);
 
 describe('circles', () => {
   const product = all.filter((source) => inRoom(source, 'core/', 'sim/', 'scenarios/', 'viz/'));
@@ -193,13 +225,32 @@ describe('determinism', () => {
   });
 });
 
+describe('bundling', () => {
+  /** Calls that a bundler takes for pure, so that it drops them where nobody takes their value. */
+  const pure =
+    /^ +(?:void )?(?:new )?(?:(?:de|en)codeURI(?:Component)?|parse(?:Int|Float)|structuredClone|(?:BigInt|Number|String|Symbol|Boolean|Array|Object|Math|Date|URL|RegExp|JSON|Map|Set|Intl|Reflect|Text(?:De|En)coder)(?:\.(?!assign|define|freeze|seal|setP|revoke)\w+)?)\([^;]*\);/gm;
+  const isStatement = (code: string, at: number): boolean =>
+    /[;{}]\s*$/.test(code.slice(Math.max(0, at - 200), at));
+
+  it('no call is there only for what it throws: the bundled program would not have it', () => {
+    const wrong = all
+      .filter((source) => inRoom(source, 'core/', 'sim/', 'scenarios/', 'viz/'))
+      .flatMap(({ path, code }) =>
+        [...code.matchAll(pure)]
+          .filter(({ index }) => isStatement(code, index))
+          .map(([call]) => `${path}: ${call}`),
+      );
+    expect(lines(wrong)).toBe('');
+    expect('try {\n  decodeURIComponent(path);'.match(pure)).toHaveLength(1);
+  });
+});
+
 describe('size', () => {
   const functionLinesMax = 70;
 
   /** Subjects of their own, however short: stories, lessons, the smallest checker, and two files that a build puts others in place of. */
   const smallByNature = [
     'scenarios/stories/',
-    'scenarios/lessons/',
     'viz/lessons/',
     'sim/checkers/linearizability/texts.ts',
     'scenarios/cli/listed_scenarios.ts',

@@ -28,7 +28,10 @@ describe('the words', () => {
   });
 
   it('what the documents name is there', () => {
-    const documents = ['README.md', ...readdirSync(join(root, 'docs')).map((name) => `docs/${name}`)];
+    const documents = [
+      'README.md',
+      ...readdirSync(join(root, 'docs'), { encoding: 'utf8', recursive: true }).map((name) => `docs/${name}`),
+    ];
     const lost = documents
       .filter((path) => path.endsWith('.md'))
       .flatMap((path) =>

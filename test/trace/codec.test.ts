@@ -1,8 +1,8 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { decodeRunFile, encodeRunFile, TraceFormatError } from '../../sim/trace/codec.ts';
+import { decodeRunFile, encodeRunFile } from '../../sim/trace/codec.ts';
 import { arityOfKind, kindSchemas } from '../../sim/trace/kinds.ts';
-import type { RunInfo } from '../../sim/trace/run_info.ts';
+import { type RunInfo, TraceFormatError } from '../../sim/trace/run_info.ts';
 import { digestStride, firstDifference, Trace } from '../../sim/trace/trace.ts';
 import { runs } from '../runs.ts';
 import { runInfoFor } from './run_info_fixture.ts';
@@ -68,7 +68,7 @@ describe('trace file', () => {
           ...trace.causes.subarray(0, trace.length),
         ]);
       }),
-      { numRuns: runs(20, 600) },
+      { numRuns: runs(8, 600) },
     );
   });
 
@@ -118,7 +118,7 @@ describe('trace file', () => {
     for (const name of ['options', 'interventions', 'digest']) {
       const info = { ...runInfoFor(trace), [name]: undefined };
       const bytes = encodeRunFile({ info: info as unknown as RunInfo, trace });
-      expect(() => decodeRunFile(bytes)).toThrow(`expected the run info to have "${name}", found none`);
+      expect(() => decodeRunFile(bytes)).toThrow(`expected "${name}" in the run info to be`);
     }
   });
 

@@ -1,11 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { runScenario } from '../../sim/etcd/run.ts';
 import { chromeTrace } from '../../sim/trace/chrome_trace.ts';
-import { encodeRunFile, type RunFile, TraceFormatError } from '../../sim/trace/codec.ts';
+import { encodeRunFile, type RunFile } from '../../sim/trace/codec.ts';
 import { jsonLines, JsonLinesReader } from '../../sim/trace/json_lines.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
-import { modelOf } from './page_model.ts';
+import { TraceFormatError } from '../../sim/trace/run_info.ts';
 import { requestOf } from '../../viz/worker/requests.ts';
+import { modelOf } from './page_model.ts';
 import { headOf, TraceStory } from './story.ts';
 
 const run = runScenario(requestOf({ scenario: 'majority-crash', seed: '3', options: { durationMs: 3000 } }));

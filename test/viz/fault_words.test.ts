@@ -46,6 +46,17 @@ const told: readonly (readonly [InterventionAction, string, string, boolean])[] 
   [{ kind: 'clockThaw', member: 2 }, 'clock of n2 goes on', 'thaw clock n2', true],
   [{ kind: 'slowClient', client: 3, takeEveryMs: 50 }, 'c3 does not read its watches', 'slow c3', false],
   [{ kind: 'slowClient', client: 3, takeEveryMs: 0 }, 'c3 reads its watches again', 'c3 reads', true],
+  [{ kind: 'hostile', client: 3, first: 7, count: 3 }, 'c3: hostile requests 7 to 9', 'hostile c3', false],
+  [{ kind: 'deafClient', client: 3, deaf: true }, 'c3 reads no answer', 'deaf c3', false],
+  [{ kind: 'deafClient', client: 3, deaf: false }, 'c3 reads answers again', 'c3 reads', true],
+  [{ kind: 'vanish', client: 3 }, 'c3 vanished in mid-call', 'c3 gone', false],
+  [{ kind: 'comeBack', client: 3 }, 'c3 is a new process', 'c3 back', true],
+  [
+    { kind: 'forge', from: 1, to: 2, type: 'MsgApp', last: 1, reaches: 3, percent: 50 },
+    'forged: MsgApp n1 \u2192 n2 comes to n3, cut to 50 %',
+    'forged MsgApp',
+    false,
+  ],
   [
     { kind: 'switchBug', member: 1, bug: 'local-reads', on: true },
     'n1 runs with local-reads from its next start on',

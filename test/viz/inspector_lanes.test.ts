@@ -10,7 +10,9 @@ describe('lanes by key', () => {
     const { operations } = runningModel('leader-isolated', 2000);
     const tracks = keyTracks(operations);
     const shown = tracks.flatMap(({ rows }) => [...rows]).sort((a, b) => a - b);
-    expect(shown).toEqual(Array.from({ length: operations.length }, (_, row) => row));
+    const all = Array.from({ length: operations.length }, (_, row) => row);
+    // Calls that concern users or leases have no key.
+    expect(shown).toEqual(all.filter((row) => operations.at(row).key !== ''));
     const { startNs, endNs } = operations.columns;
     for (const { key, place, rows } of tracks) {
       for (const [i, row] of rows.entries()) {

@@ -104,6 +104,11 @@ describe('the lines of a story', () => {
       `story.call(2, { kind: 'grant', lease: 7, ttlSeconds: 5, keep: true });`,
       { atNs: 1, kind: 'call', client: 2, request: { kind: 'grant', lease: 7, ttlSeconds: 5, keep: true } },
     ],
+    [`story.sendHostile(2, 3, { first: 7 });`, { atNs: 1, kind: 'hostile', client: 2, first: 7, count: 3 }],
+    [
+      `story.forge(1, 2, 'MsgApp', { last: 1, reaches: 3, percent: 100 });`,
+      { atNs: 1, kind: 'forge', from: 1, to: 2, type: 'MsgApp', last: 1, reaches: 3, percent: 100 },
+    ],
     [`story.ask('moveLeader', 3, 1);`, { atNs: 1, kind: 'admin', via: 1, request: 'moveLeader', member: 3 }],
   ];
 

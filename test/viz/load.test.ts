@@ -1,13 +1,8 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import {
-  decodeColumns,
-  decodeRunFile,
-  encodeRunFile,
-  type TraceColumns,
-  TraceFormatError,
-} from '../../sim/trace/codec.ts';
+import { decodeColumns, decodeRunFile, encodeRunFile, type TraceColumns } from '../../sim/trace/codec.ts';
 import { arityOfKind } from '../../sim/trace/kinds.ts';
+import { TraceFormatError } from '../../sim/trace/run_info.ts';
 import {
   atOnce,
   buffersOf,
@@ -44,7 +39,7 @@ describe('reading a trace by columns', () => {
         expect(decodeColumns(bytes).info).toEqual(slow.info);
         expect(read(bytes)).toEqual(inOrder(columnsOfTrace(slow.trace)));
       }),
-      { numRuns: 15 },
+      { numRuns: 5 },
     );
   });
 

@@ -113,7 +113,7 @@ export class SyntheticCluster {
   intervene(action: InterventionAction): number {
     const intervention: Intervention = { atNs: this.queue.nowNs, ...action };
     this.interventions.push(intervention);
-    return this.trace.add(Kind.intervene, 0, -1, this.trace.string(JSON.stringify(intervention)));
+    return this.trace.add(Kind.intervene, 0, -1, this.trace.string(JSON.stringify(action)));
   }
 
   linearizations(): { key: string; operations: number[] }[] {

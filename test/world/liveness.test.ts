@@ -32,7 +32,7 @@ interface Standing {
 /** A cluster that has had a leader for a while. */
 function led(): Standing {
   const run = openRun({ scenario: calm, seed: '1' });
-  run.runUntil(4 * seconds);
+  run.runUntil(2 * seconds);
   const leader = run.cluster.leader();
   const [one = 0, other = 0] = run.cluster.members.filter((member) => member !== leader);
   return { run, leader, others: [one, other] };
@@ -208,11 +208,11 @@ describe('the end of a run', () => {
     expect(said.slice(0, cut).join()).not.toContain('is asked for a read');
   });
 
-  it('takes for the quorum’s answer to a read also that nobody has signed in', () => {
+  it('asks the quorum for a read as its root, where users have to sign in', () => {
     const scenario = { ...halfDown, workload: locked.workload, windDownMs: 1000 };
     const { info, trace } = runScenario({ scenario, seed: '1' });
     const notes = eventsOfKind(trace, 'note').map((row) => trace.text(row, 0));
-    expect(notes.join('\n')).toMatch(/n\d answers: etcdserver: user name is empty/);
+    expect(notes.join('\n')).toMatch(/n\d answers: ok/);
     // After the healing nobody can write; before, the quorum answered, or that would be told.
     expect(info.verdict.violations.map(({ sentence }) => sentence).join()).not.toContain('others cut off');
   });

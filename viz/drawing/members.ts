@@ -9,7 +9,7 @@ import { alpha, inkOn, termColor } from './theme.ts';
 
 export function drawBands(frame: Frame): void {
   for (const row of frame.rows.list) {
-    const life = row.lane.kind === 'member' ? frame.model.lives.get(row.lane.id) : undefined;
+    const life = frame.model.lives.get(row.lane.id);
     if (life === undefined) continue;
     const first = firstSpanEndingAfter(life.roles, frame.window.startNs);
     let lastPixel = -Infinity;
@@ -61,7 +61,7 @@ function drawGap(frame: Frame, row: Row, gap: GapSpan): void {
   const seen = stretch(frame, gap.startNs, gap.endNs);
   if (seen === null) return;
   const { context, palette } = frame;
-  const height = 26;
+  const height = Math.min(26, row.height - 2);
   const y = row.center - height / 2;
   const width = Math.max(2, seen.width);
   if (gap.kind === 'paused') {

@@ -5,7 +5,7 @@
 import { Group } from '../model/messages.ts';
 import type { PathStep } from '../model/operation_path.ts';
 import { firstEndingAfter, isWrite, type Operation, Status } from '../model/operations.ts';
-import { visitColumns } from '../model/trace.ts';
+import { type TimeIndex, visitColumns } from '../model/trace.ts';
 import { font, type Frame, stretch, xOf } from './frame.ts';
 import { arrowLine, drawArrow } from './messages.ts';
 import { cross, fitText, roundedRect, textWidth } from './pen.ts';
@@ -286,14 +286,42 @@ const noteColumnWidth = 2;
 /** Ticks on a client's lane where it noted something: all that is seen of one that uses no API that is judged by operations. */
 export function drawClientNotes(frame: Frame): void {
   const { context, model, palette, rows, width, window } = frame;
-  context.fillStyle = alpha(groupColor(palette, Group.client), 0.45);
   for (const row of rows.list) {
     const notes = row.lane.kind === 'client' ? model.notes.get(row.lane.id) : undefined;
     if (notes === undefined) continue;
+    context.fillStyle = alpha(groupColor(palette, Group.client), 0.45);
     const height = Math.min(8, row.height / 2);
     const columns = Math.max(1, Math.ceil(width / noteColumnWidth));
     visitColumns(notes, window.startNs, window.endNs, columns, (column) => {
       context.fillRect(column * noteColumnWidth, row.center - height / 2, 1, height);
     });
+    if (model.info.options.programs === true) drawConsole(frame, row, notes);
+  }
+}
+
+/** The words of each line that has room before the next one, and before the process stops. */
+function drawConsole(frame: Frame, row: Row, { timesNs, refs }: TimeIndex): void {
+  const { context, model, palette, width, window } = frame;
+  const wordsFont = font(10.5, 400);
+  const gaps = model.lives.get(row.lane.id)?.gaps ?? [];
+  Object.assign(context, {
+    font: wordsFont,
+    fillStyle: palette.ink,
+    textAlign: 'left',
+    textBaseline: 'middle',
+  });
+  for (const [at, ns] of timesNs.entries()) {
+    const nextNs = timesNs[at + 1] ?? Infinity;
+    if (ns < window.startNs || ns > window.endNs || nextNs - ns < 40 * frame.nsPerPixel) continue;
+    const endNs = Math.min(nextNs, gaps.find(({ startNs }) => startNs >= ns)?.startNs ?? Infinity);
+    const x = xOf(frame, ns) + 4;
+    const [line = ''] = model.trace.text(refs[at] as number, 1).split('\n');
+    context.fillText(
+      fitText(line, Math.min(width, xOf(frame, endNs)) - x - 4, (text) =>
+        textWidth(context, wordsFont, text),
+      ),
+      x,
+      row.center + 0.5,
+    );
   }
 }

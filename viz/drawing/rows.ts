@@ -4,7 +4,7 @@
  */
 import type { Lane } from '../../sim/trace/run_info.ts';
 import { Role } from '../model/members.ts';
-import { type KeyTrack, keyTracks } from '../model/operations.ts';
+import { type KeyTrack, keyTracks, pack } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { type WatchTrack, watchTracks } from '../model/watches.ts';
 
@@ -94,12 +94,14 @@ const firstKeyId = -2;
 const firstWatchId = -1000;
 
 const keysOfRun = new WeakMap<RunModel, readonly LowerLane[]>();
+const programsOfRun = new WeakMap<RunModel, readonly LowerLane[]>();
 const watchesOfRun = new WeakMap<RunModel, readonly LowerLane[]>();
 
 /** Made when they are first shown, and kept. */
 export function lowerLanes(model: RunModel, which: LowerLanes): readonly LowerLane[] {
   if (which === 'keys') return kept(keysOfRun, model, byKey);
   if (which === 'watches') return kept(watchesOfRun, model, byWatch);
+  if (model.info.options.programs === true) return kept(programsOfRun, model, byProgram);
   return model.clients.map((lane) => ({ lane }));
 }
 
@@ -118,6 +120,18 @@ function byKey({ operations }: RunModel): LowerLane[] {
     lane: { id: firstKeyId - i, kind: 'client', name: track.place === 0 ? track.key : '' },
     track,
   }));
+}
+
+/** A Node program's own lane has its life and its console. Its calls lie below, for it makes many at once. */
+function byProgram({ clients, operations }: RunModel): LowerLane[] {
+  let id = firstKeyId;
+  return clients.flatMap((lane): LowerLane[] => [
+    { lane, track: { key: '', place: 0, rows: new Int32Array() } },
+    ...pack(operations, '', [...operations.rowsOf(lane.id)]).map((track) => ({
+      lane: { ...lane, id: id--, name: '' },
+      track,
+    })),
+  ]);
 }
 
 function byWatch(model: RunModel): LowerLane[] {

@@ -1,17 +1,10 @@
-import { election } from './election.ts';
-import { figure8 } from './figure8.ts';
-import { fsyncLoss } from './fsync_loss.ts';
-import { leaseExpiry } from './lease_expiry.ts';
+import { leaseExpiry, quotaAlarm, readIndex } from './clients.ts';
+import { election, preVote, splitVote } from './elections.ts';
 import type { Lesson } from './lesson.ts';
-import { membershipChange } from './membership_change.ts';
-import { preVote } from './pre_vote.ts';
-import { quotaAlarm } from './quota_alarm.ts';
-import { readIndex } from './read_index.ts';
-import { replication } from './replication.ts';
-import { snapshotInstall } from './snapshot_install.ts';
-import { splitVote } from './split_vote.ts';
-import { v2Watch } from './v2_watch.ts';
-import { watchResume } from './watch_resume.ts';
+import { figure8, fsyncLoss, replication } from './log.ts';
+import { membershipChange, snapshotInstall } from './members.ts';
+import { otherSystems } from './other_systems.ts';
+import { v2Watch, watchResume } from './watches.ts';
 
 /** In the order in which one should take them. */
 export const lessons: readonly Lesson[] = [
@@ -28,6 +21,7 @@ export const lessons: readonly Lesson[] = [
   v2Watch,
   quotaAlarm,
   figure8,
+  ...otherSystems,
 ];
 
 export function findLesson(id: string): Lesson | undefined {

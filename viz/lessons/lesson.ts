@@ -304,3 +304,9 @@ export function runAddress({ scenario, seed, bugs }: Lesson['runs'][number], atN
 export function runCommand({ scenario, seed, bugs }: Lesson['runs'][number]): string {
   return `npx detcd run ${scenario} --seed ${seed}${bugs === undefined ? '' : ` --bug ${bugs.join(',')}`}`;
 }
+
+/** The order in which a step shows its choices: turned by its title, so that it is the same for all, and tells nothing. */
+export function choiceOrder({ title, question: { choices } }: LessonStep): number[] {
+  const turn = title.split('').reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0)) % 65_521, 0);
+  return choices.map((_, place) => (place + turn) % choices.length);
+}

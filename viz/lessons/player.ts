@@ -10,6 +10,7 @@ import { noteLane } from '../model/notes.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { lessons } from './all_lessons.ts';
 import {
+  choiceOrder,
   endsOf,
   type Lesson,
   type LessonStep,
@@ -75,6 +76,7 @@ export class LessonPlayer {
     this.sessions = below === null ? [parts.session] : [parts.session, below];
     this.curtain = new Curtain(parts.session, [...parts.page.querySelectorAll('.stage')]);
     this.enter();
+    this.panel.element.focus({ preventScroll: true });
   }
 
   goTo(step: number): void {
@@ -218,6 +220,22 @@ class LessonPanel {
     this.ends = ends;
     this.actions = actions;
     this.element = h('section', { class: 'lesson', 'aria-labelledby': 'lesson-title', tabindex: -1 });
+    this.element.addEventListener('keydown', (event) => this.onKey(event));
+  }
+
+  /** Letters and digits answer; arrows go on and back, and so do the keys of a clicker. */
+  private onKey(event: KeyboardEvent): void {
+    const { key } = event;
+    const all = (selector: string) => this.element.querySelectorAll<HTMLElement>(selector);
+    const number = key.length === 1 ? 'abcd1234'.indexOf(key.toLowerCase()) % 4 : -1;
+    let meant = all('.choice')[number];
+    if (key === 'ArrowRight' || key === 'PageDown')
+      meant = all('.lesson-show, .lesson-turn > :last-child')[0];
+    if (key === 'ArrowLeft' || key === 'PageUp') meant = all('.lesson-turn > :first-child')[0];
+    if (meant === undefined || event.ctrlKey || event.metaKey || event.altKey) return;
+    event.preventDefault();
+    event.stopPropagation();
+    meant.click();
   }
 
   render(place: Place, scene: Scene | undefined): void {
@@ -244,8 +262,8 @@ class LessonPanel {
     const { question } = step;
     const revealed = place.chosen !== null;
     const runName = this.lesson.runs.length > 1 ? this.lesson.runs[step.run ?? 0]?.name : undefined;
-    const choices = question.choices.map((words, at) =>
-      this.choice(say(words, scene), at, question.right, place),
+    const choices = choiceOrder(step).map((at, letter) =>
+      this.choice(say(question.choices[at] ?? '', scene), at, letter, question.right, place),
     );
     return [
       runName === undefined
@@ -277,7 +295,7 @@ class LessonPanel {
     ];
   }
 
-  private choice(words: string, at: number, right: number, { chosen }: Place): HTMLElement {
+  private choice(words: string, at: number, letter: number, right: number, { chosen }: Place): HTMLElement {
     const state = chosen === null ? '' : at === right ? 'right' : at === chosen ? 'wrong' : 'other';
     const mark = { right: '\u2713', wrong: '\u2717', other: '', '': '' }[state];
     return h(
@@ -289,7 +307,7 @@ class LessonPanel {
         'aria-pressed': chosen === null ? undefined : String(at === chosen),
         onclick: () => this.actions.choose(at),
       },
-      h('span', { class: 'choice-mark', 'aria-hidden': 'true' }, mark || String.fromCharCode(65 + at)),
+      h('span', { class: 'choice-mark', 'aria-hidden': 'true' }, mark || String.fromCharCode(65 + letter)),
       h('span', {}, words),
     );
   }

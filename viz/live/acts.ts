@@ -3,7 +3,12 @@
  * what is made of several, such as a partition, and calls of clients are put together here.
  */
 import type { ClientCall } from '../../sim/faults/client.ts';
-import { type Act as FaultAct, actsWith, type InterventionAction } from '../../sim/faults/intervention.ts';
+import {
+  type Act as FaultAct,
+  actsWith,
+  type InterventionAction,
+  needsEtcd,
+} from '../../sim/faults/intervention.ts';
 import type { MessageTypeName } from '../../sim/faults/message_types.ts';
 import type { Lane } from '../../sim/trace/run_info.ts';
 
@@ -75,6 +80,11 @@ export function actsOn(target: Target, shape: Shape): readonly Act[] {
     ...partitionActs(member, shape),
     ...own.filter((act) => !isProcess(act)),
   ];
+}
+
+/** The same where machines run another program than etcd. */
+export function actsOnOwnSystem(target: Target, shape: Shape): readonly Act[] {
+  return actsOn(target, shape).filter(({ actions }) => !actions.some(needsEtcd));
 }
 
 /** Where an act stands among those of its target. One that is not named here comes last. */

@@ -11,7 +11,15 @@ import type { Timeline } from '../drawing/timeline.ts';
 import { reasonOf } from '../model/text.ts';
 import type { CompareControl } from '../panels/compare.ts';
 import { ActMenu, laneTarget, placeAt, placeOfEvent } from './act_menu.ts';
-import { type Act, actsOn, type CallStart, shapeOf, type Target, targetName } from './acts.ts';
+import {
+  type Act,
+  actsOn,
+  actsOnOwnSystem,
+  type CallStart,
+  shapeOf,
+  type Target,
+  targetName,
+} from './acts.ts';
 import { answerList, ClientCalls } from './client_calls.ts';
 import type { ForkDialog, ForksDialog, SavedForm } from './fork_dialogs.ts';
 import { liveBar, liveNews, toggle } from './live_bar.ts';
@@ -72,6 +80,11 @@ export class RunControls {
     const { session } = this.view;
     const place = placeOfEvent(session.model, session.selected);
     this.openMenu(place?.target ?? { kind: 'cluster' }, place?.atNs ?? this.shownNs(), null);
+  }
+
+  /** The menu for a machine of the stage. */
+  actOn(lane: number, atNs: number): void {
+    this.openMenu(laneTarget(this.view.session.model, lane, atNs), atNs, null);
   }
 
   /** The form for a client's own call: of the client whose event is selected, or at the member; now if the run is live, else as a fork. */
@@ -223,7 +236,7 @@ export class RunControls {
     this.menu.open({
       name: targetName(meant, shape),
       when,
-      acts: actsOn(meant, shape),
+      acts: model.info.messageTypes === undefined ? actsOn(meant, shape) : actsOnOwnSystem(meant, shape),
       more,
       at,
       choose: (act) => {

@@ -3,8 +3,10 @@
  * done, packed.
  */
 import type { Intervention } from '../../sim/faults/intervention.ts';
+import { parsedJson } from '../../sim/trace/outside.ts';
 import type { ClientLoad, RunInfo } from '../../sim/trace/run_info.ts';
-import { linkWords, liveOptions } from '../model/run_source.ts';
+import { inflated } from '../model/load_protocol.ts';
+import { knobWords, linkWords, liveOptions } from '../model/run_source.ts';
 import type { RunSpec } from '../model/worker_protocol.ts';
 
 /** Of the form of links. */
@@ -14,7 +16,7 @@ const digestDigits = 8;
 
 /** What a run is a function of, as its file says. With its list: a link to it does not ask the scenario again. */
 export function specOf({ scenario, seed, options, interventions }: RunInfo): Required<RunSpec> {
-  const { members, clients, durationMs, bugs, load } = options;
+  const { members, clients, durationMs, bugs, load, knobs = {} } = options;
   return {
     scenario,
     seed,
@@ -22,6 +24,7 @@ export function specOf({ scenario, seed, options, interventions }: RunInfo): Req
       members,
       clients,
       durationMs,
+      knobs,
       ...(bugs.length === 0 ? {} : { bugs }),
       ...(load === undefined ? {} : { load }),
     },
@@ -46,11 +49,12 @@ export async function runWords(
   { scenario, seed, options, interventions }: RunSpec,
   info: Pick<RunInfo, 'build' | 'digest'>,
 ): Promise<URLSearchParams> {
-  const { members, clients, durationMs, bugs, load } = options;
+  const { members, clients, durationMs, bugs, load, knobs } = options;
   const words = new URLSearchParams({ v: linkVersion, build: info.build, scenario, seed });
   const sizes = { members, clients, durationMs };
   for (const [name, value] of Object.entries(sizes)) if (value !== undefined) words.set(name, String(value));
   if (bugs !== undefined && bugs.length > 0) words.set('bugs', bugs.join(','));
+  if (knobs !== undefined) words.set('knobs', knobWords(knobs));
   if (interventions !== undefined || load !== undefined) {
     const list: PackedList = { interventions: interventions ?? [], ...(load === undefined ? {} : { load }) };
     words.set('iv', await pack(list));
@@ -128,9 +132,7 @@ export async function pack({ interventions, load }: PackedList): Promise<string>
 export async function unpack(packed: string): Promise<PackedList> {
   let value: unknown;
   try {
-    const stream = new Blob([bytesOf(packed) as BlobPart]).stream();
-    const inflated = stream.pipeThrough(new DecompressionStream('deflate'));
-    value = JSON.parse(await new Response(inflated).text());
+    value = parsedJson(new TextDecoder().decode(await inflated(bytesOf(packed), 'deflate')));
   } catch {
     throw new PackedListError(
       'iv: expected a list of interventions, found text that is cut short or damaged',

@@ -75,7 +75,7 @@ function scenarioText(
   name: string,
   goals: readonly string[],
 ): string {
-  const { members, clients, durationMs } = info.options;
+  const { members, clients, durationMs, knobs } = info.options;
   const load = registerLoads[info.scenario] ?? {};
   const workload =
     Object.keys(load).length === 0 ? 'mixedRegisters' : literal(load).replace('{ ', '{ ...mixedRegisters, ');
@@ -86,6 +86,7 @@ function scenarioText(
     clients,
     durationMs,
     ...settings,
+    ...(knobs === undefined ? {} : { knobs }),
   };
   return [
     '{',
@@ -168,7 +169,7 @@ export const registerLoads: Readonly<Record<string, Readonly<Record<string, numb
   'replaced-machines': {},
   'returning-machines': {},
   'rolling-restart': { pauseMeanMs: 30 },
-  'rolling-upgrade': {},
+  'rolling-upgrade': { anyCallsPer100: 0 },
   'slow-disk': { pauseMeanMs: 30 },
   'split-vote': { pauseMeanMs: 200 },
   'stalled-disk': { pauseMeanMs: 30 },

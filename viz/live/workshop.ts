@@ -102,7 +102,9 @@ export class Workshop {
     this.leave();
     const { left } = this;
     const live = await openLive(spec, null, toNs);
-    if (toLeader) await live.until((model) => leaderOf(model) !== null, electionNsMax);
+    // Another system than etcd may never have a leader.
+    if (toLeader && live.model.info.messageTypes === undefined)
+      await live.until((model) => leaderOf(model) !== null, electionNsMax);
     // Meanwhile the person may have gone elsewhere.
     if (left !== this.left) live.close();
     this.underway = { live, name: 'the live run', atNs: 0, parent: -1 };

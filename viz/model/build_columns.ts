@@ -1,6 +1,7 @@
 /** Derives from a trace all that is drawn: once when a file is read, and anew each time that a live run has gone on. */
 import type { TraceColumns } from '../../sim/trace/codec.ts';
-import type { RunInfo } from '../../sim/trace/run_info.ts';
+import { argument } from '../../sim/trace/kinds.ts';
+import { type RunInfo, TraceFormatError } from '../../sim/trace/run_info.ts';
 import { diskWork } from './disk.ts';
 import { cutSpans, flagEvents } from './faults.ts';
 import { memberLives, progressByLane } from './members.ts';
@@ -9,7 +10,7 @@ import { clientNotes } from './notes.ts';
 import { operationColumns } from './operations.ts';
 import { rareEvents } from './rare.ts';
 import type { RunColumns } from './run_model.ts';
-import { ColumnTrace, effectColumns } from './trace.ts';
+import { ColumnTrace, effectColumns, eventsOf } from './trace.ts';
 
 /** With the check of the digest as much work as the rest, so that two workers can share it. */
 type WorkColumns = Pick<RunColumns, 'syncs' | 'effects'>;
@@ -26,8 +27,28 @@ export function* buildColumns(info: RunInfo, columns: TraceColumns): Generator<v
   return { ...traffic, ...(yield* workColumns(info, columns)) };
 }
 
-export function* workColumns(info: RunInfo, columns: TraceColumns): Generator<void, WorkColumns> {
+/** The trace, once it is seen that all of it is on lanes that the run has: there is memory taken for each lane up to the highest. */
+function placed({ lanes }: RunInfo, columns: TraceColumns): ColumnTrace {
   const trace = new ColumnTrace(columns);
+  const refuse = (event: number, lane: number): never => {
+    throw new TraceFormatError(
+      `expected event ${event} to be on one of ${lanes.length} lanes, found ${lane}`,
+    );
+  };
+  const highest = columns.lanes.reduce((most, lane) => Math.max(most, lane), 0);
+  if (highest >= lanes.length) refuse(columns.lanes.indexOf(highest), highest);
+  for (const event of eventsOf(trace, 'send', 'requestSend', 'responseSend')) {
+    const to = trace.arg(event, sendTo);
+    if (to < 0 || to >= lanes.length) refuse(event, to);
+  }
+  return trace;
+}
+
+/** The first argument of all that is sent. */
+const sendTo = argument('send', 'to');
+
+export function* workColumns(info: RunInfo, columns: TraceColumns): Generator<void, WorkColumns> {
+  const trace = placed(info, columns);
   const durationNs = durationOf(info, columns);
   const syncs = diskWork(trace, durationNs);
   yield;
@@ -35,7 +56,7 @@ export function* workColumns(info: RunInfo, columns: TraceColumns): Generator<vo
 }
 
 export function* trafficColumns(info: RunInfo, columns: TraceColumns): Generator<void, TrafficColumns> {
-  const trace = new ColumnTrace(columns);
+  const trace = placed(info, columns);
   const durationNs = durationOf(info, columns);
   const messages = messageTable(trace, durationNs);
   yield;
@@ -49,7 +70,9 @@ export function* trafficColumns(info: RunInfo, columns: TraceColumns): Generator
   yield;
   const operations = operationColumns(trace, info, durationNs);
   yield;
-  const members = info.lanes.filter((lane) => lane.kind === 'member').length;
+  const members = info.lanes.filter(
+    ({ kind }) => kind === 'member' || (kind === 'client' && info.options.programs === true),
+  ).length;
   return {
     info,
     trace: columns,

@@ -241,7 +241,7 @@ function fieldText(model: RunModel, field: string, value: unknown): string {
 
 function valueText(model: RunModel, name: string, value: number, text: () => string): string {
   if (textArguments.has(name)) return text() === '' ? 'none' : text();
-  if (name === 'type') return typeOf(value).name;
+  if (name === 'type') return typeOf(value, model.messages.ownTypes).name;
   if (lanes.has(name)) return laneName(model, value);
   if (members.has(name)) return value === 0 ? 'none' : `n${value}`;
   if (name === 'reject') return value === 1 ? 'yes' : 'no';

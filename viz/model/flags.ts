@@ -2,6 +2,7 @@
  * Flags of the world's lane, and their words. They are made on the page and not by the workers that read files, each of which would have to
  * load the words of all faults.
  */
+import { actionIn } from '../../sim/faults/check.ts';
 import {
   type InterventionAction,
   interventionWords,
@@ -10,6 +11,7 @@ import {
 } from '../../sim/faults/intervention.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import { inSeconds } from '../../sim/trace/moment_text.ts';
+import type { Lane } from '../../sim/trace/run_info.ts';
 import { flagEvents } from './faults.ts';
 import type { TraceView } from './trace.ts';
 
@@ -53,6 +55,16 @@ export function flagsOf(trace: TraceView, events = flagEvents(trace)): readonly 
   return flags;
 }
 
+/** A fault calls every machine by its number on the network, where clients come behind the members: n9 may be c4. */
+export function withClientNames(flags: readonly Flag[], lanes: readonly Lane[]): readonly Flag[] {
+  const named = (text: string): string => withLaneNames(text, lanes);
+  return flags.map((flag) =>
+    flag.kind === 'fault' || flag.kind === 'repair'
+      ? { ...flag, words: named(flag.words), short: named(flag.short) }
+      : flag,
+  );
+}
+
 function interventionFlag(
   trace: TraceView,
   group: readonly { readonly event: number; readonly action: InterventionAction }[],
@@ -91,8 +103,7 @@ function violationSentence(text: string): string {
 }
 
 function actionOf(text: string): InterventionAction {
-  const value = parsed(text) as { kind?: unknown } | null;
-  return typeof value?.kind === 'string' ? (value as InterventionAction) : { kind: 'note', text };
+  return actionIn(text) ?? { kind: 'note', text };
 }
 
 function parsed(text: string): unknown {
@@ -102,4 +113,9 @@ function parsed(text: string): unknown {
   } catch {
     return null;
   }
+}
+
+/** Faults know machines by their numbers alone: `n4` may be `worker-1`. */
+export function withLaneNames(text: string, lanes: readonly Lane[]): string {
+  return text.replaceAll(/\bn(\d+)\b/g, (name, number: string) => lanes[Number(number)]?.name ?? name);
 }

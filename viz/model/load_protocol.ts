@@ -1,5 +1,5 @@
 /** What the page and the workers that read trace files say to each other, and what each file goes through wherever it is read. */
-import type { RunInfo } from '../../sim/trace/run_info.ts';
+import { unpackedBytesMax } from '../../sim/trace/outside.ts';
 import type { RunColumns } from './run_model.ts';
 
 export type Progress = (words: string) => void;
@@ -41,25 +41,26 @@ function visit(value: unknown, found: Set<ArrayBuffer>): void {
 /** The bytes of a trace file without their gzip wrapping, if they have one. Throws an Error whose message is for people. */
 export async function unpack(bytes: Uint8Array): Promise<Uint8Array> {
   if (bytes[0] !== 0x1f || bytes[1] !== 0x8b) return bytes;
-  try {
-    const stream = new Blob([bytes as BlobPart]).stream().pipeThrough(new DecompressionStream('gzip'));
-    return new Uint8Array(await new Response(stream).arrayBuffer());
-  } catch {
+  return inflated(bytes, 'gzip').catch((error: unknown) => {
+    if (error instanceof UnpackedError) throw error;
     throw new Error('expected a gzip stream, found one that is cut short or damaged');
-  }
+  });
 }
 
-/** The parts of the run info that the page can't do without; the format's reader checks only that it is JSON. */
-export function checkShape(info: RunInfo): void {
-  const parts: readonly (readonly [string, unknown])[] = [
-    ['lanes', info.lanes],
-    ['interventions', info.interventions],
-    ['linearizations', info.linearizations],
-    ['verdict.violations', info.verdict?.violations],
-    ['verdict.checks', info.verdict?.checks],
-    ['sometimes', info.sometimes],
-  ];
-  for (const [name, value] of parts) {
-    if (!Array.isArray(value)) throw new Error(`expected a list "${name}" in the run info, found none`);
-  }
+class UnpackedError extends Error {}
+
+/** Unpacks piece by piece, and no further than what the packed bytes are worth. */
+export async function inflated(packed: Uint8Array, format: CompressionFormat): Promise<Uint8Array> {
+  const bytesMax = unpackedBytesMax(packed.length);
+  let length = 0;
+  const count = new TransformStream<Uint8Array, Uint8Array>({
+    transform(piece, out) {
+      length += piece.length;
+      if (length > bytesMax)
+        throw new UnpackedError(`expected at most ${bytesMax} bytes behind the packing, found more`);
+      out.enqueue(piece);
+    },
+  });
+  const stream = new Blob([packed as BlobPart]).stream().pipeThrough(new DecompressionStream(format));
+  return new Uint8Array(await new Response(stream.pipeThrough(count)).arrayBuffer());
 }

@@ -11,7 +11,7 @@
  * What no event ends is in flight until the run ends.
  */
 import { durationText } from '../../sim/faults/fault.ts';
-import { argument, dropReasons, Kind } from '../../sim/trace/kinds.ts';
+import { argument, dropReasons, Kind, ownMessageTypes } from '../../sim/trace/kinds.ts';
 import { type Effects, eventsOf, lowerBound, type TimeIndex, type TraceView } from './trace.ts';
 
 /** What a message is for. One hue per group; heartbeats are thin and grey because they are most of the traffic. */
@@ -67,9 +67,12 @@ const responseType = 41;
 const clientRequest = messageType('request', 'client request', 'client');
 const clientResponse = messageType('response', 'client response', 'client', true);
 
-export function typeOf(number: number): MessageType {
+/** `own`: names that a system of one's own gave its messages (`RunInfo.messageTypes`). */
+export function typeOf(number: number, own: readonly string[] = []): MessageType {
   if (number === requestType) return clientRequest;
   if (number === responseType) return clientResponse;
+  const name = own[number - ownMessageTypes.first];
+  if (name !== undefined) return messageType(name, name, 'append');
   return types[number] ?? messageType(`type ${number}`, `message of type ${number}`, 'append');
 }
 
@@ -96,6 +99,8 @@ export interface MessageTable {
   readonly rowOfEvent: Int32Array;
   /** What a lost message's flight would usually have taken; messages lost on departure are drawn half that far. */
   readonly typicalFlightNs: number;
+  /** See `typeOf`. */
+  readonly ownTypes?: readonly string[];
 }
 
 interface Ends {
@@ -348,12 +353,15 @@ const reasonWords: Readonly<Record<string, string>> = {
   reset: 'its connection was reset',
 };
 
+const isOwn = (type: number): boolean => type >= ownMessageTypes.first;
+
 /** A few characters for an arrow's label: "append 12 +3", "vote t4", "op 17". */
 export function messageChip(trace: TraceView, messages: MessageTable, row: number): string {
   const send = messages.sendEvents[row] as number;
   const type = messages.types[row] as number;
   if (trace.kinds[send] !== Kind.send) return `op ${trace.arg(send, requestOperation)}`;
-  const { name } = typeOf(type);
+  const { name, words } = typeOf(type, messages.ownTypes);
+  if (isOwn(type)) return words;
   const term = trace.arg(send, sendTerm);
   const index = trace.arg(send, sendIndex);
   const entries = trace.arg(send, sendEntries);
@@ -372,7 +380,7 @@ export function messageChip(trace: TraceView, messages: MessageTable, row: numbe
     case 'MsgPreVoteResp':
       return reject === '' ? 'pre-vote yes' : 'pre-vote no';
     default:
-      return typeOf(type).words;
+      return words;
   }
 }
 
@@ -384,7 +392,7 @@ export function messageSentence(
   nameOf: (lane: number) => string,
 ): string {
   const send = messages.sendEvents[row] as number;
-  const { words } = typeOf(messages.types[row] as number);
+  const { words } = typeOf(messages.types[row] as number, messages.ownTypes);
   const ends = `${nameOf(messages.from[row] as number)} to ${nameOf(messages.to[row] as number)}`;
   const copy = messages.copies[row] === 1 ? ' (a second copy)' : '';
   return `${words} from ${ends}${copy}, ${fateWords(trace, messages, row)}${detailWords(trace, send)}`;
@@ -406,6 +414,11 @@ function dropWords(trace: TraceView, event: number): string {
 
 function detailWords(trace: TraceView, send: number): string {
   if (trace.kinds[send] !== Kind.send) return ` (operation ${trace.arg(send, requestOperation)})`;
+  // What a system says of its own message is a line of the log right behind it.
+  if (isOwn(trace.arg(send, argument('send', 'type'))))
+    return trace.kinds[send + 1] === Kind.log && trace.causes[send + 1] === send
+      ? `: ${trace.text(send + 1, argument('log', 'text'))}`
+      : '';
   const entries = trace.arg(send, sendEntries);
   const parts = [`term ${trace.arg(send, sendTerm)}`];
   if (trace.arg(send, sendIndex) > 0) parts.push(`index ${trace.arg(send, sendIndex)}`);

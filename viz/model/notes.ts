@@ -15,7 +15,7 @@ interface ClientNote {
   readonly data: unknown;
 }
 
-const shape = /^(c\d+) ([\w-]+) ([[{].*)$/s;
+const shape = /^(c\d+) ([\w-]+) ([[{"].*|true|false|null|-?[\d.]+)$/s;
 
 /** Null for what the story itself says. */
 export function clientNote(text: string): ClientNote | null {
@@ -31,7 +31,7 @@ export function clientNote(text: string): ClientNote | null {
 /** When each client noted something, by its lane. */
 export function clientNotes(trace: TraceView, lanes: readonly Lane[]): ReadonlyMap<number, TimeIndex> {
   const builders = new Map<number, TimeIndexBuilder>();
-  for (const event of eventsOf(trace, 'note')) {
+  for (const event of eventsOf(trace, 'note', 'log')) {
     const lane = noteLane(trace, lanes, event);
     if (lane < 0) continue;
     const builder = builders.get(lane) ?? new TimeIndexBuilder();
@@ -41,8 +41,10 @@ export function clientNotes(trace: TraceView, lanes: readonly Lane[]): ReadonlyM
   return new Map([...builders].map(([lane, builder]) => [lane, builder.finish()]));
 }
 
-/** The lane of the client whose note an event is; -1 for every other event. */
+/** The lane of the client whose note or console line an event is; -1 for every other event. */
 export function noteLane(trace: TraceView, lanes: readonly Lane[], event: number): number {
+  const lane = trace.lanes[event] as number;
+  if (trace.kinds[event] === Kind.log && lanes[lane]?.kind === 'client') return lane;
   if (trace.kinds[event] !== Kind.note) return -1;
   const [, client] = shape.exec(trace.text(event, 0)) ?? [];
   return lanes.find(({ kind, name }) => kind === 'client' && name === client)?.id ?? -1;
@@ -62,7 +64,9 @@ export function noteWords({ client, topic, data }: ClientNote): string {
 
 /** Those that say something, from the outside inwards. */
 function* valuesOf(data: unknown): Generator<string, void> {
-  const entries = Object.entries(data as object).filter(([name]) => !silent.test(name));
+  if (data === null) return;
+  if (typeof data !== 'object') return yield JSON.stringify(data).slice(0, textMax);
+  const entries = Object.entries(data).filter(([name]) => !silent.test(name));
   for (const [name, value] of entries) {
     if (typeof value === 'object' || value === false) continue;
     const text = String(value);

@@ -392,7 +392,7 @@ export function keyTracks(table: OperationTable): readonly KeyTrack[] {
 }
 
 /** Each operation on the first track that is free when it begins. */
-function pack({ columns }: OperationTable, key: string, rows: readonly number[]): KeyTrack[] {
+export function pack({ columns }: OperationTable, key: string, rows: readonly number[]): KeyTrack[] {
   const { startNs, endNs } = columns;
   const tracks: { rows: number[]; freeNs: number }[] = [];
   for (const row of rows) {

@@ -2,7 +2,7 @@
 import { decodeColumns, looksLikeLines } from '../../sim/trace/codec.ts';
 import { JsonLinesReader } from '../../sim/trace/json_lines.ts';
 import { buildColumns } from './build_columns.ts';
-import { checkShape, type Progress, unpack } from './load_protocol.ts';
+import { type Progress, unpack } from './load_protocol.ts';
 import type { RunColumns } from './run_model.ts';
 import { columnsOfTrace } from './trace.ts';
 import { turn } from './turn.ts';
@@ -13,7 +13,6 @@ export async function readOnPage(bytes: Uint8Array, progress: Progress): Promise
   await turn();
   const raw = await unpack(bytes);
   const { info, columns } = looksLikeLines(raw) ? readJsonLines(raw) : decodeColumns(raw);
-  checkShape(info);
   progress('linking events');
   const steps = buildColumns(info, columns);
   for (;;) {

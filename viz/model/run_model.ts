@@ -2,8 +2,9 @@
 import type { TraceColumns } from '../../sim/trace/codec.ts';
 import type { Lane, RunInfo } from '../../sim/trace/run_info.ts';
 import type { LaneSyncs } from './disk.ts';
+import { checkRecorded } from '../../sim/faults/check.ts';
 import type { CutSpan } from './faults.ts';
-import { type Flag, flagsOf } from './flags.ts';
+import { type Flag, flagsOf, withClientNames, withLaneNames } from './flags.ts';
 import type { LaneProgress, MemberLife } from './members.ts';
 import type { LaneTraffic, MessageTable } from './messages.ts';
 import { type OperationColumns, OperationTable } from './operations.ts';
@@ -44,13 +45,16 @@ export interface RunModel extends Omit<RunColumns, 'trace' | 'operations' | 'eff
 }
 
 export function modelOfColumns(columns: RunColumns): RunModel {
-  const { info, flagged, ...derived } = columns;
+  const { info, flagged, messages, ...derived } = columns;
+  checkRecorded(info);
   const trace = new ColumnTrace(columns.trace);
   return {
     ...derived,
+    messages: { ...messages, ownTypes: info.messageTypes ?? [] },
     info,
     trace,
-    flags: flagsOf(trace, flagged),
+    cuts: columns.cuts.map((cut) => ({ ...cut, words: withLaneNames(cut.words, info.lanes) })),
+    flags: withClientNames(flagsOf(trace, flagged), info.lanes),
     members: info.lanes.filter((lane) => lane.kind === 'member'),
     clients: info.lanes.filter((lane) => lane.kind === 'client'),
     operations: new OperationTable(columns.operations, trace, info),

@@ -1,6 +1,7 @@
 /**
  * Where a run comes from: the page itself, an address, or the simulator, which is a worker of its own. The standalone page has no simulator.
  */
+import type { Knobs } from '../../sim/trace/run_info.ts';
 import type { Progress } from './load_protocol.ts';
 import type { Catalogue, LiveOptions, RunSpec, WorkerMessage, WorkerRequest } from './worker_protocol.ts';
 
@@ -47,12 +48,31 @@ export function liveOptions(words: URLSearchParams): LiveOptions {
   const clients = number('clients');
   const durationMs = number('durationMs');
   const bugs = words.get('bugs')?.split(',').filter(Boolean);
+  const knobs = words.get('knobs');
   return {
+    ...(knobs === null ? {} : { knobs: knobsOf(knobs) }),
     ...(members === undefined ? {} : { members }),
     ...(clients === undefined ? {} : { clients }),
     ...(durationMs === undefined ? {} : { durationMs }),
     ...(bugs === undefined ? {} : { bugs }),
   };
+}
+
+/** Turned bounds as a link has them: `snapshotCount:10,pageBytes:1024`; nothing where none is turned. */
+export function knobWords(knobs: Knobs): string {
+  return Object.entries(knobs)
+    .map(([name, value]) => `${name}:${value}`)
+    .join(',');
+}
+
+function knobsOf(words: string): Knobs {
+  const pairs = words.split(',').filter(Boolean);
+  return Object.fromEntries(
+    pairs.map((pair) => {
+      const [name = '', value] = pair.split(':');
+      return [name, Number(value)];
+    }),
+  );
 }
 
 /** The standalone page's trace: base64 of the file's bytes, or the untouched placeholder, which starts with '_'. */

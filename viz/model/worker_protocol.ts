@@ -3,7 +3,7 @@
  * swarm's results, the known bugs. Plain data, sent by postMessage.
  */
 import type { Intervention, InterventionAction } from '../../sim/faults/intervention.ts';
-import type { ClientLoad, RunInfo } from '../../sim/trace/run_info.ts';
+import type { ClientLoad, Knobs, RunInfo } from '../../sim/trace/run_info.ts';
 
 /** What a run is a function of, beside the build: what a link, a branch and the worker's requests hold. */
 export interface RunSpec {
@@ -24,6 +24,8 @@ export interface LiveOptions {
   readonly bugs?: readonly string[];
   /** What is left of the clients' load; absent: all. */
   readonly load?: readonly ClientLoad[];
+  /** Bounds that are not the standard ones; absent: as the scenario says. */
+  readonly knobs?: Knobs;
 }
 
 /** Page to worker: run this from its beginning to its end. */

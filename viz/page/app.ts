@@ -1,7 +1,7 @@
 /** From an empty document to a run: by its link, by a file, or from the start page. */
 import { h, replaceChildren } from '../drawing/dom.ts';
 import { Theme } from '../drawing/theme.ts';
-import { liveStart, startForm } from '../live/live_start.ts';
+import { liveStart } from '../live/live_start.ts';
 import { specOfLink } from '../live/run_link.ts';
 import { Workshop } from '../live/workshop.ts';
 import type { Progress } from '../model/load_protocol.ts';
@@ -12,7 +12,7 @@ import { reasonOf } from '../model/text.ts';
 import { runOfLink } from './link.ts';
 import { isResults, Places } from './places.ts';
 import { fetchControls, type OpenRun, openRun } from './run_page.ts';
-import { errorBox, startPage } from './start_page.ts';
+import type { Mistake } from './start_page.ts';
 
 export function startApp(root: HTMLElement): void {
   const theme = new Theme(linkWords(new URL(location.href)).get('theme'));
@@ -20,24 +20,6 @@ export function startApp(root: HTMLElement): void {
   app.fromAddress();
   addEventListener('hashchange', () => app.followAddress());
 }
-
-/** Runs that fail: a planted bug each, and the checkers that find it. */
-const brokenRuns = [
-  {
-    scenario: 'majority-crash',
-    href: '#scenario=majority-crash&seed=2&bugs=respond-before-fsync',
-    name: 'majority-crash, broken',
-    words:
-      'The same story with a planted bug: members answer before their disks have the data. The checkers find it.',
-  },
-  {
-    scenario: 'leader-isolated',
-    href: '#scenario=leader-isolated&seed=2&bugs=local-reads',
-    name: 'leader-isolated, a stale read',
-    words:
-      'A leader that was cut off goes on answering reads by itself, with a planted bug: find out why in three minutes.',
-  },
-];
 
 class App {
   private readonly root: HTMLElement;
@@ -71,7 +53,7 @@ class App {
       this.whileLoading(name, work);
     },
     display: (model) => this.display(model),
-    fail: (name, reason) => this.showStart(errorBox(name, reason)),
+    fail: (name, reason) => void this.showStart({ name, reason }),
   });
   private shown: OpenRun | null = null;
   private run = '';
@@ -108,7 +90,7 @@ class App {
       });
       return;
     }
-    if (source.kind === 'none') this.showStart(null);
+    if (source.kind === 'none') void this.showStart(null);
     else if (source.kind === 'embedded') this.load('the embedded trace', () => Promise.resolve(source.bytes));
     else if (source.kind === 'url') this.load(source.url, () => fetchTrace(source.url));
     else {
@@ -160,7 +142,7 @@ class App {
       })
       .catch((error: unknown) => {
         const reason = reasonOf(error);
-        if (number === this.loads) this.showStart(errorBox(name, reason));
+        if (number === this.loads) void this.showStart({ name, reason });
       });
   }
 
@@ -182,25 +164,19 @@ class App {
     this.theme.forget();
   }
 
-  private showStart(error: HTMLElement | null): void {
-    const actions = { pick: () => this.picker.click(), links: [], live: null };
+  private async showStart(mistake: Mistake | null): Promise<void> {
+    const number = ++this.loads;
     this.leave();
     this.workshop.leave();
     document.title = 'detcd';
-    const page = startPage(actions, error);
+    const { startPage } = await import('./start_page.ts');
+    if (number !== this.loads) return;
+    const pick = (): void => this.picker.click();
+    const page = startPage(pick, [], mistake);
     prepareReading();
     replaceChildren(this.root, page);
-    void liveScenarios().then(({ scenarios }) => {
-      if (!page.isConnected || scenarios.length === 0) return;
-      const links = scenarios.map(({ name, sentence }) => ({
-        href: `#scenario=${encodeURIComponent(name)}&seed=1`,
-        name,
-        words: sentence,
-      }));
-      for (const broken of brokenRuns)
-        if (scenarios.some(({ name }) => name === broken.scenario)) links.unshift(broken);
-      page.replaceWith(startPage({ ...actions, links, live: startForm(scenarios) }, error));
-    });
+    const { scenarios } = await liveScenarios();
+    if (page.isConnected && scenarios.length > 0) page.replaceWith(startPage(pick, scenarios, mistake));
   }
 
   private acceptDrops(): void {

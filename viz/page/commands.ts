@@ -23,6 +23,7 @@ interface CommandContext {
   readonly help: () => void;
   readonly open: () => void;
   readonly table: () => void;
+  readonly stage: () => void;
   readonly compare: () => void;
   readonly exporting: () => void;
   readonly copyLink: () => void;
@@ -98,6 +99,9 @@ export const commands: readonly Command[] = [
   command('/', '/', 'search', ({ search }) => search.focus()),
   command('n', 'N', 'next search hit (with Shift: the one before)', ({ search }) => search.step(1)),
   command('N', '', '', ({ search }) => search.step(-1)),
+  command('s S', 'S', 'the stage: machines in a ring, in slow motion; or the lanes again', (context) =>
+    context.stage(),
+  ),
   command('b B', 'B', 'table of events', (context) => context.table()),
   command('d D', 'D', 'compare with another trace, or stop', (context) => context.compare()),
   command('l L', 'L', 'copy a link to this view', (context) => context.copyLink()),

@@ -1,4 +1,5 @@
-/** The results of a swarm: counted in the worker, as `detcd report` counts them, and shown with a link to every run that failed. */
+/** The results of a fleet, or of a swarm: counted in the worker, as `detcd report` counts them, and shown with a link to every run that failed. */
+import type { FleetFailure, FleetReport } from '../../sim/trace/fleet_report.ts';
 import { inSeconds } from '../../sim/trace/moment_text.ts';
 import { type Child, h, svg } from '../drawing/dom.ts';
 import { ask, fetchTrace } from '../model/run_source.ts';
@@ -7,37 +8,126 @@ import { logo } from './header.ts';
 
 const count = (value: number): string => value.toLocaleString('en-US');
 
-/** What a swarm found: its verdict, how fast it went, failures by their signature, goals, failpoints, the canary. */
-export function dashboardPage(report: SwarmReport): HTMLElement {
-  const { failures, red, green } = report;
-  return h(
-    'main',
-    { class: 'start dashboard' },
+/** `address`: where a fleet's report was fetched, and its traces lie; null if it was dropped. */
+export type Report = SwarmReport | (FleetReport & { readonly address: string | null });
+
+export function dashboardPage(report: Report): HTMLElement {
+  const home = h('a', { href: '#', class: 'home', 'aria-label': 'detcd: start page' }, logo());
+  const parts = 'campaigns' in report ? fleetParts(report, report.address) : swarmParts(report);
+  return h('main', { class: 'start dashboard' }, h('div', { class: 'wide-card' }, home, ...parts));
+}
+
+function fleetParts(report: FleetReport, address: string | null): Child[] {
+  const { name, at, jobs, machines, campaigns, failures, goals } = report;
+  const open = failures.filter(({ closedBy }) => closedBy === null);
+  const list = (some: readonly FleetFailure[]) =>
+    some.length === 0
+      ? null
+      : h('ol', { class: 'failures' }, ...some.map((each) => fleetFailure(each, address)));
+  const builds = campaigns.map(({ id, build, state, trouble, done, seeds, failed, isMutants }) => [
+    h('td', {}, build),
+    h('td', {}, String(id)),
+    h('td', {}, trouble === null || state === 'done' ? state : `${state}: ${trouble}`),
+    h('td', {}, `${count(done)}${seeds === null ? '' : ` of ${count(seeds)}`}${isMutants ? ' mutants' : ''}`),
+    h(
+      'td',
+      { class: failed > 0 && !isMutants ? 'bad' : undefined },
+      `${count(failed)}${isMutants ? ' found' : ''}`,
+    ),
+  ]);
+  const rarest = Object.entries(goals)
+    .toSorted(([, a], [, b]) => a - b)
+    .map(([goal, runs]) => [h('td', {}, goal), h('td', { class: runs > 0 ? 'good' : 'warn' }, count(runs))]);
+  return [
+    h('h1', {}, `The fleet ${name}`),
+    h(
+      'p',
+      { class: 'quiet' },
+      `${new Date(at).toLocaleString()} \u00b7 jobs: ${count(jobs.running)} running, ${count(jobs.waiting)} waiting`,
+    ),
     h(
       'div',
-      { class: 'wide-card' },
-      h('a', { href: '#', class: 'home', 'aria-label': 'detcd: start page' }, logo()),
-      h('h1', {}, 'A swarm'),
-      h('p', { class: 'quiet' }, `build ${report.build} \u00b7 ${report.files.join(', ')}`),
+      { class: `swarm-verdict ${open.length === 0 ? 'passed' : 'violated'}`, role: 'status' },
       h(
-        'div',
-        { class: `swarm-verdict ${green ? 'passed' : 'violated'}`, role: 'status' },
-        h(
-          'strong',
-          {},
-          green ? `\u2713 Green: every guarantee held in ${count(report.runs)} runs` : '\u2717 Red',
-        ),
-        green ? null : h('ul', {}, ...red.map((reason) => h('li', {}, reason))),
+        'strong',
+        {},
+        open.length === 0 ? '\u2713 No failure is open' : `\u2717 Open failures: ${open.length}`,
       ),
-      figures(report),
-      ...titled('Failures', failures.length === 0 ? null : failureList(failures)),
-      ...titled('Runs done in each minute', report.pace.length > 1 ? paceChart(report.pace) : null),
-      ...titled('Scenarios', scenarioTable(report.scenarios)),
-      ...titled('Goals that were to be reached sometimes', goalTable(report)),
-      ...titled('Failpoints', failpoints(report)),
-      ...titled('Faults done to the world', bars(report.faults)),
     ),
+    ...titled('Open failures', list(open)),
+    ...titled('Builds', table(['build', 'campaign', 'state', 'seeds', 'failed'], builds)),
+    ...titled(
+      'Seeds an hour, by machine',
+      bars(Object.fromEntries(machines.map((each) => [each.name, each.seedsPerHour]))),
+    ),
+    ...titled('Closed failures', list(failures.filter((each) => !open.includes(each)))),
+    ...titled('Failpoints that ended a member lately', bars(report.failpoints)),
+    ...titled(
+      'Goals, the rarest first',
+      rarest.length === 0 ? null : table(['goal', 'runs that reached it lately'], rarest),
+    ),
+  ];
+}
+
+function fleetFailure(
+  { id, seeds, sentence, build, firstBad, closedBy, shrunk, again, trace }: FleetFailure,
+  address: string | null,
+): HTMLElement {
+  const file =
+    trace === null || address === null ? null : new URL(trace, new URL(address, location.href)).href;
+  return h(
+    'li',
+    { class: 'failure' },
+    h('h3', {}, h('span', { class: 'failure-count' }, `${count(seeds)} \u00d7`), `failure ${id}`),
+    h('p', {}, sentence),
+    h(
+      'p',
+      { class: 'quiet' },
+      `Seen in ${build}. First bad: ${firstBad ?? 'not known yet'}.${closedBy === null ? '' : ` Closed by ${closedBy}.`}`,
+    ),
+    shrunk.length === 0
+      ? null
+      : h(
+          'details',
+          {},
+          h('summary', {}, 'What it takes'),
+          h('ul', {}, ...shrunk.map((line) => h('li', {}, line))),
+        ),
+    h('pre', {}, again),
+    file === null
+      ? null
+      : h(
+          'a',
+          { href: `#${new URLSearchParams({ trace: file }).toString()}`, class: 'seed' },
+          'Open its shrunk run',
+        ),
   );
+}
+
+/** What a swarm found: its verdict, how fast it went, failures by their signature, goals, failpoints, the canary. */
+function swarmParts(report: SwarmReport): Child[] {
+  const { failures, red, green } = report;
+  return [
+    h('h1', {}, 'A swarm'),
+    h('p', { class: 'quiet' }, `build ${report.build} \u00b7 ${report.files.join(', ')}`),
+    h(
+      'div',
+      { class: `swarm-verdict ${green ? 'passed' : 'violated'}`, role: 'status' },
+      h(
+        'strong',
+        {},
+        green ? `\u2713 Green: every guarantee held in ${count(report.runs)} runs` : '\u2717 Red',
+      ),
+      green ? null : h('ul', {}, ...red.map((reason) => h('li', {}, reason))),
+    ),
+    figures(report),
+    ...titled('Failures', failures.length === 0 ? null : failureList(failures)),
+    ...titled('Runs done in each minute', report.pace.length > 1 ? paceChart(report.pace) : null),
+    ...titled('Scenarios', scenarioTable(report.scenarios)),
+    ...titled('Goals that were to be reached sometimes', goalTable(report)),
+    ...titled('Failpoints', failpoints(report)),
+    ...titled('Faults done to the world', bars(report.faults)),
+  ];
 }
 
 function titled(title: string, body: HTMLElement | null): Child[] {
@@ -258,23 +348,29 @@ export function spanText(ms: number): string {
 }
 
 /** Counts the results of files that were dropped or chosen. Throws an Error whose message is for people. */
-export async function reportOfFiles(files: readonly File[]): Promise<SwarmReport> {
+export async function reportOfFiles(files: readonly File[]): Promise<Report> {
   return countedReport(
     await Promise.all(files.map(async (file) => ({ name: file.name, text: await file.text() }))),
   );
 }
 
 /** The same of an address, or several with commas between them. */
-export async function reportOfAddress(addresses: string): Promise<SwarmReport> {
+export async function reportOfAddress(addresses: string): Promise<Report> {
   const names = addresses.split(',');
   const bytes = await Promise.all(names.map((name) => fetchTrace(name)));
   const decoder = new TextDecoder();
-  return countedReport(names.map((name, at) => ({ name, text: decoder.decode(bytes[at]) })));
+  return countedReport(
+    names.map((name, at) => ({ name, text: decoder.decode(bytes[at]) })),
+    addresses,
+  );
 }
 
 async function countedReport(
   files: readonly { readonly name: string; readonly text: string }[],
-): Promise<SwarmReport> {
+  address: string | null = null,
+): Promise<Report> {
+  const text = files[0]?.text ?? '';
+  if (text.slice(0, 32).includes('"detcd fleet"')) return { ...(JSON.parse(text) as FleetReport), address };
   const answer = await ask({ type: 'swarm', files }, () => undefined);
   if (answer.type === 'swarm') return answer;
   throw new Error(answer.type === 'error' ? answer.text : 'the worker could not read these results');

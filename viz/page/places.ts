@@ -4,7 +4,7 @@ import { linkWords } from '../model/run_source.ts';
 import { reasonOf } from '../model/text.ts';
 import type { PlacesHost, Rooms } from './rooms.ts';
 
-const names = ['lesson', 'lessons', 'gallery', 'swarm'] as const;
+const names = ['lesson', 'lessons', 'gallery', 'swarm', 'fleet'] as const;
 
 /** Whether an address leads to one of the places beside runs. */
 function leadsHere(address: URL): boolean {
@@ -54,9 +54,7 @@ export class Places {
   }
 }
 
-const firstWords = '{"kind":"detcd swarm"';
-
-/** Whether a file has a swarm's results: traces may be lines of JSON, too, so its name does not say. */
+/** Whether a file has a swarm's or a fleet's results: traces may be lines of JSON, too, so its name does not say. */
 export async function isResults(file: Blob): Promise<boolean> {
-  return (await file.slice(0, firstWords.length).text()) === firstWords;
+  return /^\{\s*"kind": ?"detcd (?:swarm|fleet)"/.test(await file.slice(0, 32).text());
 }

@@ -8,10 +8,10 @@ import { readRunFile } from '../model/read_run_file.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { linkWords, runLive } from '../model/run_source.ts';
 import { reasonOf } from '../model/text.ts';
-import type { SwarmReport } from '../model/worker_protocol.ts';
-import { dashboardPage, reportOfAddress, reportOfFiles } from './dashboard.ts';
+import { dashboardPage, type Report, reportOfAddress, reportOfFiles } from './dashboard.ts';
 import { attachStory, fetchGallery, galleryPage } from './gallery.ts';
 import { logo } from './header.ts';
+import '../style/lesson.css';
 
 export interface PlacesHost {
   /** Shows a page that is no run. */
@@ -29,7 +29,7 @@ const dropped = 'dropped';
 export class Rooms {
   private readonly host: PlacesHost;
   private player: LessonPlayer | null = null;
-  private results: SwarmReport | null = null;
+  private results: Report | null = null;
   /** Counts what was asked for, so that what comes late does not replace what was asked for since. */
   private asked = 0;
 
@@ -42,7 +42,7 @@ export class Rooms {
     const words = linkWords(address);
     const asked = ++this.asked;
     const lesson = words.get('lesson');
-    const swarm = words.get('swarm');
+    const swarm = words.get('swarm') ?? words.get('fleet');
     if (lesson !== null) this.openLesson(lesson, Number(words.get('step') ?? '1') - 1);
     else if (words.has('lessons')) this.host.show(lessonsPage(), 'Lessons \u00b7 detcd');
     else if (words.has('gallery')) this.later(asked, 'Known bugs', fetchGallery().then(galleryPage));

@@ -3,7 +3,7 @@
  * changing the run) is fetched late.
  */
 import { momentText } from '../../sim/trace/moment_text.ts';
-import { type Child, h, replaceChildren } from '../drawing/dom.ts';
+import { button, type Child, h, replaceChildren } from '../drawing/dom.ts';
 import type { TimeWindow } from '../drawing/frame.ts';
 import { attachPointer, Tooltip } from '../drawing/pointer.ts';
 import { Session } from '../drawing/session.ts';
@@ -18,7 +18,6 @@ import { linkWords } from '../model/run_source.ts';
 import { reasonOf } from '../model/text.ts';
 import { CompareControl } from '../panels/compare.ts';
 import { coneWords } from '../panels/event_panel.ts';
-import { lookSource } from '../panels/inside_panel.ts';
 import { Inspector, splitter } from '../panels/inspector.ts';
 import { laneChoice, laneWords } from '../panels/lane_choice.ts';
 import { Overview } from '../panels/overview.ts';
@@ -73,6 +72,7 @@ export function openRun(
     compare: () => (compare.comparing ? compare.toggle() : controls.compareOr(() => compare.toggle())),
     copyLink: copy,
     controls,
+    stage: lateStage(session, theme, controls, workshop, pair),
     forks: () => controls.openForks(),
     ...lateDialogs(session, timeline, dialogs, say),
     search,
@@ -84,7 +84,8 @@ export function openRun(
   announceChanges(session, say);
   attachPointer(timeline, session, tooltip);
   const detach = attachKeys({ session, go, ...actions });
-  const lanes = [pair, lateTable(session, go, say), belowLanes(session, transport), overview.element];
+  const below = belowLanes(session, transport, actions.stage);
+  const lanes = [pair, lateTable(session, go, say), below, overview.element];
   const above = [header(session, actions, search.element), violationPanel(session), ...controls.top, top];
   const layers = [tooltip.element, live, dialogs];
   replaceChildren(root, page(above, lanes, [splitter(), side, ...controls.layers]), ...layers);
@@ -106,7 +107,7 @@ export function openRun(
       transport.close();
       controls.close();
       compare.close();
-      lookSource.close();
+      inspector.close();
     },
   };
 }
@@ -139,8 +140,31 @@ function transportOf(
 }
 
 /** A live run has a bar of its own, above. */
-function belowLanes(session: Session, transport: TransportBar): HTMLElement {
-  return h('div', { class: 'below' }, session.live ? null : transport.element, laneChoice(session));
+function belowLanes(session: Session, transport: TransportBar, stage: () => void): HTMLElement {
+  const choice = laneChoice(session);
+  const toStage = button('Stage', 'Stage: watch it in slow motion (S)', stage, 'plain to-stage');
+  return h('div', { class: 'below' }, session.live ? null : transport.element, toStage, choice);
+}
+
+/** Returns what changes between the lanes and the stage, whose code is fetched then. */
+function lateStage(
+  session: Session,
+  theme: Theme,
+  controls: LateControls,
+  workshop: Workshop,
+  lanes: HTMLElement,
+): () => void {
+  let stage: Promise<{ toggle(): void }> | null = null;
+  const host = { lanes, live: workshop.underway?.live ?? null, actOn: controls.actOn.bind(controls) };
+  const toggle = (): void => {
+    stage ??= import('../panels/stage.ts').then(({ Stage }) => new Stage(session, theme, host));
+    stage.then(
+      (made) => made.toggle(),
+      () => (stage = null),
+    );
+  };
+  if (linkWords(new URL(location.href)).has('stage')) toggle();
+  return toggle;
 }
 
 /** Made when they are asked for: they are a part of the page that most never see. */
@@ -303,6 +327,10 @@ class LateControls {
 
   actHere(): void {
     this.use((controls) => controls.actHere());
+  }
+
+  actOn(lane: number, atNs: number): void {
+    this.use((controls) => controls.actOn(lane, atNs));
   }
 
   askClient(): void {

@@ -1,23 +1,50 @@
-/** The page that one sees without a run. */
+/** The page that one sees without a run: what this is, and every way to a run. It is fetched only then. */
 import { h, replaceChildren, svg } from '../drawing/dom.ts';
+import { busyCluster } from '../live/live_start.ts';
+import type { CatalogueEntry } from '../model/worker_protocol.ts';
 import { logo } from './header.ts';
 
-interface StartLink {
+/** A file that could not be shown, and why. */
+export interface Mistake {
+  readonly name: string;
+  readonly reason: string;
+}
+
+interface StoryLink {
   readonly href: string;
   readonly name: string;
   readonly words: string;
 }
 
-interface StartActions {
-  readonly pick: () => void;
-  /** A form that starts a live run; null where none can be. */
-  readonly live: HTMLElement | null;
-  readonly links: readonly StartLink[];
-}
+/** Runs that fail: a planted bug each, and the checkers that find it. */
+const brokenRuns = [
+  {
+    scenario: 'majority-crash',
+    href: '#scenario=majority-crash&seed=4&bugs=respond-before-fsync',
+    name: 'majority-crash, broken',
+    words:
+      'The same story with a planted bug: members answer before their disks have the data. The checkers find it.',
+  },
+  {
+    scenario: 'leader-isolated',
+    href: '#scenario=leader-isolated&seed=7&bugs=local-reads',
+    name: 'leader-isolated, a stale read',
+    words:
+      'A leader that was cut off goes on answering reads by itself, with a planted bug: find out why in three minutes.',
+  },
+];
 
-/** What one sees without a trace: what this is, three doors for three people, and everything that can be run here. */
-export function startPage(actions: StartActions, error: HTMLElement | null): HTMLElement {
-  const { links, live, pick } = actions;
+/**
+ * What one sees without a trace: what this is, three doors for three people, and everything that can be run here. `pick` asks for a file;
+ * `scenarios` is empty where nothing can be run.
+ */
+export function startPage(
+  pick: () => void,
+  scenarios: readonly CatalogueEntry[],
+  mistake: Mistake | null,
+): HTMLElement {
+  const links = linksTo(scenarios);
+  const live = scenarios.length > 0 ? startForm(scenarios) : null;
   const runs = links.length > 0;
   return h(
     'main',
@@ -32,7 +59,7 @@ export function startPage(actions: StartActions, error: HTMLElement | null): HTM
         { class: 'lead' },
         'detcd runs a real etcd-like cluster on a virtual clock, network and disk, breaks it on purpose, checks every answer it gave, and shows you what happened.',
       ),
-      error,
+      mistake === null ? null : errorBox(mistake),
       h('div', { class: 'doors' }, ...doors(pick)),
       h(
         'nav',
@@ -41,7 +68,7 @@ export function startPage(actions: StartActions, error: HTMLElement | null): HTM
         runs
           ? h(
               'a',
-              { href: '#scenario=leader-isolated&seed=2&bugs=local-reads' },
+              { href: '#scenario=leader-isolated&seed=7&bugs=local-reads' },
               'A stale read: find out why in three minutes',
             )
           : null,
@@ -55,6 +82,17 @@ export function startPage(actions: StartActions, error: HTMLElement | null): HTM
   );
 }
 
+function linksTo(scenarios: readonly CatalogueEntry[]): readonly StoryLink[] {
+  const isThere = ({ scenario }: (typeof brokenRuns)[number]): boolean =>
+    scenarios.some(({ name }) => name === scenario);
+  const stories = scenarios.map(({ name, sentence }) => ({
+    href: `#scenario=${encodeURIComponent(name)}&seed=1`,
+    name,
+    words: sentence,
+  }));
+  return [...brokenRuns.filter(isThere).toReversed(), ...stories];
+}
+
 /** A student, somebody with a failure, somebody with a swarm's report: one click each. */
 function doors(pick: () => void): HTMLElement[] {
   return [
@@ -66,7 +104,7 @@ function doors(pick: () => void): HTMLElement[] {
       h(
         'span',
         {},
-        'Thirteen short lessons on real runs: elections, replication, fsync, snapshots, reads, watches, Figure\u00a08.',
+        'Seventeen short lessons on real runs: elections, replication, fsync, snapshots, reads, watches, Figure\u00a08.',
       ),
       h('em', {}, 'Take a lesson \u2192'),
     ),
@@ -106,7 +144,7 @@ function icon(path: string): SVGElement {
 }
 
 /** Everything that can be run here, found by words. */
-function catalogueOf(links: readonly StartLink[]): HTMLElement {
+function catalogueOf(links: readonly StoryLink[]): HTMLElement {
   const list = h('ul', { class: 'try' });
   const found = h('p', { class: 'found', role: 'status' });
   const search = h('input', {
@@ -147,7 +185,79 @@ function catalogueOf(links: readonly StartLink[]): HTMLElement {
   );
 }
 
-/** A file that could not be shown: its name and the reason, never a stack. */
-export function errorBox(name: string, reason: string): HTMLElement {
+/** Never a stack. */
+function errorBox({ name, reason }: Mistake): HTMLElement {
   return h('div', { class: 'error', role: 'alert' }, h('strong', {}, `\u2717 ${name}`), h('p', {}, reason));
+}
+
+// --- live runs
+
+/** An address that starts a live run. `scenario` is '' for an empty cluster; `traffic`: its clients put and get all the time. */
+export function liveAddress(choice: {
+  readonly scenario: string;
+  readonly traffic: boolean;
+  readonly seed: string;
+  readonly members: string;
+  readonly clients: string;
+}): string {
+  const words = new URLSearchParams({ live: 'on' });
+  const { traffic, ...rest } = choice;
+  if (traffic) words.set('traffic', 'on');
+  for (const [name, value] of Object.entries(rest)) if (value !== '') words.set(name, value);
+  return `#${words.toString()}`;
+}
+
+/** No scenario has such a name. */
+const traffic = '+traffic';
+
+/** Starts a live run: an empty cluster of some size, or a scenario whose script goes on beside what the person does. */
+export function startForm(scenarios: readonly CatalogueEntry[]): HTMLElement {
+  const scenario = h(
+    'select',
+    { id: 'live-scenario' },
+    h('option', { value: '' }, 'nothing but what I do'),
+    h('option', { value: traffic }, 'nothing, while its clients put and get'),
+    ...scenarios.map(({ name }) => h('option', { value: name }, name)),
+  );
+  const number = (id: string, low: number, high: number): HTMLInputElement =>
+    h('input', { id, type: 'number', min: low, max: high, step: 1, inputmode: 'numeric' });
+  const members = number('live-members', 1, 9);
+  const clients = number('live-clients', 1, 20);
+  const seed = number('live-seed', 0, Number.MAX_SAFE_INTEGER);
+  seed.value = '1';
+  const suit = (): void => {
+    const named = scenario.value === traffic ? busyCluster : scenario.value;
+    const entry = scenarios.find(({ name }) => name === named);
+    members.value = String(entry?.members ?? 3);
+    clients.value = String(entry?.clients ?? 2);
+  };
+  scenario.addEventListener('change', suit);
+  suit();
+  const field = (label: string, input: HTMLElement): HTMLElement =>
+    h('label', { for: input.id }, h('span', {}, label), input);
+  const form = h(
+    'form',
+    { class: 'live-form', 'aria-labelledby': 'live-title' },
+    h('h2', { id: 'live-title' }, 'Or start a cluster, and do to it what you like'),
+    h(
+      'div',
+      { class: 'live-fields' },
+      field('What happens to it', scenario),
+      field('Members', members),
+      field('Clients', clients),
+      field('Seed', seed),
+      h('button', { type: 'submit', class: 'main' }, 'Start it'),
+    ),
+  );
+  form.addEventListener('submit', (event) => {
+    event.preventDefault();
+    location.hash = liveAddress({
+      scenario: scenario.value === traffic ? '' : scenario.value,
+      traffic: scenario.value === traffic,
+      seed: seed.value,
+      members: members.value,
+      clients: clients.value,
+    });
+  });
+  return form;
 }

@@ -3,7 +3,7 @@
  * selected event (event_panel.ts) and, if asked, of a member's memory (inside_panel.ts).
  */
 import { Kind } from '../../sim/trace/kinds.ts';
-import { momentText } from '../../sim/trace/moment_text.ts';
+import { knobText, momentText } from '../../sim/trace/moment_text.ts';
 import type { CheckResult, DamagedMember, RunInfo } from '../../sim/trace/run_info.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
@@ -38,6 +38,10 @@ export class Inspector {
       else if (change === 'inside' && session.selected >= 0) this.inside.update(true);
     });
     this.render();
+  }
+
+  close(): void {
+    this.inside.stop();
   }
 
   /** Gives the keyboard to what is told of the selection. */
@@ -123,6 +127,7 @@ function runPanel(session: Session, go: (event: number) => void): HTMLElement[] 
         ['revision', countWords(summary.revision)],
         ['events', countWords(session.model.trace.length)],
         ['bugs on', info.options.bugs.length > 0 ? info.options.bugs.join(', ') : 'none'],
+        ['own bounds', knobText(info.options.knobs) || 'none'],
         ['digest', h('code', {}, info.digest)],
         ['build', h('code', {}, info.build)],
       ]),

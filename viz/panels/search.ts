@@ -230,7 +230,7 @@ export class Finder {
     return {
       kinds: Uint8Array.from(kindSchemas, ({ name }) => (plainName(name).includes(word) ? 1 : 0)),
       types: Uint8Array.from({ length: messageTypesMax }, (_, type) => {
-        const { name, words } = typeOf(type);
+        const { name, words } = typeOf(type, this.model.messages.ownTypes);
         return name.toLowerCase().includes(word) || words.includes(word) ? 1 : 0;
       }),
       lanes,
@@ -276,7 +276,9 @@ export class Finder {
         );
         tests.push((event) => named[trace.kinds[event] as number] === true);
       } else if (field === 'type') {
-        const named = Array.from({ length: messageTypesMax }, (_, type) => isOfType(values, type));
+        const named = Array.from({ length: messageTypesMax }, (_, type) =>
+          isOfType(values, type, messages.ownTypes),
+        );
         tests.push((event) => {
           const row = messages.rowOfEvent[event] as number;
           return row >= 0 && named[messages.types[row] as number] === true;
@@ -323,8 +325,8 @@ export class Finder {
   }
 }
 
-function isOfType(values: readonly string[], type: number): boolean {
-  const { name, words, group } = typeOf(type);
+function isOfType(values: readonly string[], type: number, own?: readonly string[]): boolean {
+  const { name, words, group } = typeOf(type, own);
   return (
     matchesAny(values, name.toLowerCase()) ||
     matchesAny(values, words) ||

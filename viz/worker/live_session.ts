@@ -1,12 +1,12 @@
 /** A live run, as the worker keeps it. */
 import { nsPerMs } from '../../core/limits.ts';
-import { version } from '../../core/version.ts';
-import { invariantGuarantees } from '../../sim/etcd/invariants.ts';
-import { type OpenRun, openRun, type RunRequest, runScenario } from '../../sim/etcd/run.ts';
+import { anySystem, runScenario, sizesOf } from '../../scenarios/any_run.ts';
+import type { RunRequest } from '../../sim/etcd/run.ts';
+import { checkInterventions } from '../../sim/faults/check.ts';
 import type { InterventionAction } from '../../sim/faults/intervention.ts';
+import type { AnyRun } from '../../sim/run/run.ts';
 import { beginningOf, checkSameBeginning } from '../../sim/search/timeline.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
-import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { Trace } from '../../sim/trace/trace.ts';
 import type { ForkPoint, LiveState, RunSpec, TraceSlice } from '../model/worker_protocol.ts';
 import { requestOf, SpecError } from './requests.ts';
@@ -20,7 +20,7 @@ const stepEventsMax = 100_000;
  */
 export class LiveSession {
   private readonly request: RunRequest;
-  private readonly run: OpenRun;
+  private readonly run: AnyRun;
   private readonly cutter: SliceCutter;
   private readonly endNs: number;
   private nowNs = 0;
@@ -36,8 +36,8 @@ export class LiveSession {
       throw new SpecError(
         `expected a time until the load ends at ${this.endNs / 1e9} s, got ${fork.atNs / 1e9} s`,
       );
-    this.run = openRun(request);
-    this.cutter = new SliceCutter(this.run.cluster.world.trace);
+    this.run = anySystem.open(request);
+    this.cutter = new SliceCutter(this.run.trace);
     if (fork !== null) this.leave(fork);
   }
 
@@ -47,7 +47,7 @@ export class LiveSession {
     if (this.nowNs < atNs - 1)
       throw new SpecError(`a fork at ${atNs} ns: something broke, and the load ended at ${this.nowNs} ns`);
     if (rest === 'nemesis') checkSameBeginning(this.run, recorded, atNs);
-    if (rest === 'nothing') this.run.cluster.stopNemesis();
+    if (rest === 'nothing') this.run.stopNemesis();
   }
 
   private goTo(toNs: number): void {
@@ -65,10 +65,10 @@ export class LiveSession {
 
   /** Goes on until the trace has one more event, at least. */
   step(): LiveState {
-    const { trace, scheduler } = this.run.cluster.world;
+    const { trace } = this.run;
     const before = trace.length;
     for (let i = 0; i < stepEventsMax && trace.length === before && !this.over; i++)
-      this.goTo(scheduler.nextNs);
+      this.goTo(this.run.nextNs);
     return this.state(0);
   }
 
@@ -77,25 +77,11 @@ export class LiveSession {
     if (this.over) return this.state(0);
     const atNs = this.nowNs + 1;
     const list = actions.map((action) => ({ ...action, atNs }));
-    requestOf({ ...this.specSizes(), interventions: list });
-    const { cluster } = this.run;
-    const before = cluster.interventions.record.length;
-    cluster.scheduleInterventions(list);
+    checkInterventions(list, sizesOf(this.request));
+    const before = this.run.interventions.length;
+    this.run.scheduleInterventions(list);
     this.goTo(atNs);
-    return this.state(cluster.interventions.record.length - before);
-  }
-
-  /** So that what comes from a page is checked against the members and clients that this run has. */
-  private specSizes(): RunSpec {
-    const { scenario, seed, members, clients } = this.request;
-    return {
-      scenario: scenario.name,
-      seed,
-      options: {
-        ...(members === undefined ? {} : { members }),
-        ...(clients === undefined ? {} : { clients }),
-      },
-    };
+    return this.state(this.run.interventions.length - before);
   }
 
   /**
@@ -103,12 +89,11 @@ export class LiveSession {
    * the same events.
    */
   finish(): RunFile {
-    const { cluster } = this.run;
-    const { trace } = cluster.world;
+    const { trace } = this.run;
     const durationMs = Math.max(1, Math.ceil(this.nowNs / nsPerMs));
     // A run's end is a whole millisecond: this one goes on to it first.
     this.goTo(durationMs * nsPerMs);
-    const interventions = [...cluster.interventions.record];
+    const interventions = [...this.run.interventions];
     const file = runScenario({ ...this.request, durationMs, interventions });
     const shared = Math.min(trace.length, file.trace.length);
     if (shared < trace.length || file.trace.digestBefore(shared) !== trace.digestBefore(shared))
@@ -120,64 +105,12 @@ export class LiveSession {
     return {
       type: 'state',
       slice: this.cutter.next(),
-      info: this.info(),
+      info: this.run.soFar(),
       nowNs: this.nowNs,
       over: this.over,
       done,
     };
   }
-
-  private info(): RunInfo {
-    const { cluster } = this.run;
-    const { world } = cluster;
-    const { scenario, seed, bugs = [], load, members, clients, durationMs } = this.request;
-    const { facts } = world;
-    return {
-      build: version,
-      scenario: scenario.name,
-      sentence: scenario.sentence,
-      seed,
-      options: {
-        members: members ?? scenario.members,
-        clients: clients ?? scenario.clients,
-        durationMs: durationMs ?? scenario.durationMs,
-        ...(scenario.spares === undefined ? {} : { spares: scenario.spares }),
-        ...(load === undefined ? {} : { load }),
-        bugs: [...bugs],
-      },
-      interventions: [...cluster.interventions.record],
-      lanes: world.lanes(),
-      verdict: { passed: cluster.violations.length === 0, checks: [], violations: seen(cluster.violations) },
-      summary: {
-        virtualNs: this.nowNs,
-        schedulerEvents: world.scheduler.processed,
-        traceEvents: world.trace.length,
-        operations: { ...facts.operations },
-        messages: {
-          sent: facts.sentMessages,
-          delivered: facts.deliveredMessages,
-          dropped: facts.lostMessages,
-        },
-        elections: facts.elections,
-        crashes: facts.crashes,
-        revision: Math.max(...cluster.processes.map(({ appliedRevision }) => appliedRevision)),
-      },
-      sometimes: scenario.sometimes.map(({ goal }) => ({ goal, reached: world.reachedGoals.has(goal) })),
-      linearizations: [],
-      digest: world.trace.digestText,
-    };
-  }
-}
-
-function seen(violations: OpenRun['cluster']['violations']): RunInfo['verdict']['violations'] {
-  return violations.map(({ invariant, sentence, atNs, event }) => ({
-    check: invariantGuarantees[invariant].name,
-    atNs,
-    sentence,
-    lines: [],
-    operations: [],
-    events: [event],
-  }));
 }
 
 const utf8 = new TextEncoder();

@@ -1,7 +1,7 @@
 /** Reads trace files beside the page, so that the page can paint and answer meanwhile. */
 import { decodeColumns, looksLikeLines } from '../../sim/trace/codec.ts';
 import { atOnce, columnsOf, trafficColumns, workColumns } from '../model/build_columns.ts';
-import { buffersOf, checkShape, type LoadMessage, type LoadRequest, unpack } from '../model/load_protocol.ts';
+import { buffersOf, type LoadMessage, type LoadRequest, unpack } from '../model/load_protocol.ts';
 import type { RunColumns } from '../model/run_model.ts';
 import { reasonOf } from '../model/text.ts';
 
@@ -19,7 +19,6 @@ async function load({ bytes, part }: LoadRequest): Promise<void> {
   if (lines && part === 'work') return post({ type: 'columns', columns: {} });
   // Of two workers one verifies the digest.
   const decoded = lines ? await readLines(raw) : decodeColumns(raw, part !== 'traffic');
-  checkShape(decoded.info);
   if (part !== 'work') post({ type: 'progress', words: 'linking events' });
   const columns = build(decoded, lines ? 'all' : part);
   post({ type: 'columns', columns }, buffersOf(columns));

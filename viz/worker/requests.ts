@@ -4,11 +4,14 @@
  */
 import { isBugId } from '../../core/bugs.ts';
 import { clientsMax, durationMsMax, membersMax } from '../../core/limits.ts';
+import { runScenario, sizesOf } from '../../scenarios/any_run.ts';
 import type { BugScript } from '../../scenarios/bugs/planted_bug.ts';
 import { missingBugs } from '../../scenarios/bugs/registry.ts';
-import { catalogue, findScenario } from '../../scenarios/catalogue.ts';
+import { allStories, findScenario } from '../../scenarios/catalogue.ts';
 import { findingText, gallery, galleryTotals } from '../../scenarios/cli/bug_gallery.ts';
-import { type RunRequest, runScenario } from '../../sim/etcd/run.ts';
+import { checkKnobs } from '../../sim/etcd/knobs.ts';
+import type { Knobs } from '../../sim/trace/run_info.ts';
+import type { RunRequest } from '../../sim/etcd/run.ts';
 import type { Scenario } from '../../sim/etcd/scenario.ts';
 import { interventionsFrom } from '../../sim/faults/check.ts';
 import { type Intervention, isWord } from '../../sim/faults/intervention.ts';
@@ -27,14 +30,17 @@ export class SpecError extends Error {
   override readonly name = 'SpecError';
 }
 
+/** What the page offers. `npm run viz ./my-system.ts` has the worker load a person's own scenario first. */
+export const stories = [...((globalThis as { ownScenarios?: Scenario[] }).ownScenarios ?? []), ...allStories];
+
 const durationMsMin = 1;
 
 /** The simulator's request for what a link or a branch says. Throws SpecError, or InterventionError for a list that can't be applied. */
 export function requestOf(spec: RunSpec): RunRequest {
   const { scenario: name, seed, options, interventions } = spec;
-  const scenario = findScenario(name);
+  const scenario = stories.find((each) => each.name === name) ?? findScenario(name);
   if (scenario === undefined) {
-    const known = catalogue.map((each) => each.name).join(', ');
+    const known = stories.map((each) => each.name).join(', ');
     throw new SpecError(`there is no scenario "${name}"; there are ${known}`);
   }
   if (!/^\d{1,16}$/.test(seed)) throw new SpecError(`seed: expected a whole number, got "${seed}"`);
@@ -45,9 +51,8 @@ export function requestOf(spec: RunSpec): RunRequest {
   checkRange(options, 'members', 1, membersMax);
   checkRange(options, 'clients', 1, clientsMax);
   checkRange(options, 'durationMs', durationMsMin, durationMsMax);
-  const { members, clients, durationMs, load } = options;
-  const machines = (members ?? scenario.members) + (scenario.spares ?? 0);
-  const sizes = { machines, clients: clients ?? scenario.clients };
+  const { members, clients, durationMs, load, knobs } = options;
+  const sizes = sizesOf({ scenario, members, clients });
   return {
     scenario,
     seed: String(Number(seed)),
@@ -56,6 +61,7 @@ export function requestOf(spec: RunSpec): RunRequest {
     ...(clients === undefined ? {} : { clients }),
     ...(durationMs === undefined ? {} : { durationMs }),
     ...(load === undefined || load.length === 0 ? {} : { load: checkedLoad(load) }),
+    ...(knobs === undefined ? {} : { knobs: checkedKnobs(knobs) }),
     ...(interventions === undefined ? {} : { interventions: interventionsFrom(interventions, sizes) }),
   };
 }
@@ -69,6 +75,15 @@ function checkRange(
   const value = options[name];
   if (value === undefined || (Number.isInteger(value) && value >= low && value <= high)) return;
   throw new SpecError(`${name}: expected a whole number from ${low} to ${high}, got ${value}`);
+}
+
+function checkedKnobs(knobs: Knobs): Knobs {
+  try {
+    checkKnobs(knobs);
+    return knobs;
+  } catch (error) {
+    throw new SpecError((error as Error).message);
+  }
 }
 
 function checkedLoad(load: NonNullable<LiveOptions['load']>): NonNullable<LiveOptions['load']> {

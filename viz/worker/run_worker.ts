@@ -1,13 +1,13 @@
 /** Runs scenarios in the browser: the same code, so the same digests, as the command line. One worker has one live run at most. */
-import { catalogue, unlisted } from '../../scenarios/catalogue.ts';
-import { runScenario } from '../../sim/etcd/run.ts';
+import { runScenario } from '../../scenarios/any_run.ts';
+import { unlisted } from '../../scenarios/catalogue.ts';
 import { encodeRunFile, type RunFile } from '../../sim/trace/codec.ts';
 import { buffersOf } from '../model/load_protocol.ts';
 import { reasonOf } from '../model/text.ts';
 import type { LiveState, RunRequest, WorkerMessage, WorkerRequest } from '../model/worker_protocol.ts';
 import { LiveSession } from './live_session.ts';
 import { MemberLooks } from './member_look.ts';
-import { entryOf, galleryForPage, nearestPassing, requestOf } from './requests.ts';
+import { entryOf, galleryForPage, nearestPassing, requestOf, stories } from './requests.ts';
 import { swarmReport } from './swarm_report.ts';
 
 /** Nobody waits longer for a run to compare with. */
@@ -34,7 +34,7 @@ scope.addEventListener('message', ({ data }: MessageEvent<WorkerRequest>) => {
 function answer(request: WorkerRequest): void {
   switch (request.type) {
     case 'catalogue':
-      post({ type: 'catalogue', scenarios: catalogue.map(entryOf), unlisted: unlisted.map(entryOf) });
+      post({ type: 'catalogue', scenarios: stories.map(entryOf), unlisted: unlisted.map(entryOf) });
       return;
     case 'gallery':
       post(galleryForPage());

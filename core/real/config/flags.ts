@@ -56,6 +56,8 @@ const member: readonly FlagSpec[] = [
   countFlag('election-timeout', '1000', 'milliseconds without a leader until an election'),
   booleanFlag('initial-election-tick-advance', 'true', 'hold the first election early'),
   countFlag('quota-backend-bytes', '0', 'database size above which writes are refused; 0: 2 GiB'),
+  countFlag('max-concurrent-streams', '20000', 'gRPC calls at a time on one connection'),
+  textFlag('listen-metrics-urls', '', 'addresses that answer /metrics and /health alone, comma separated'),
   booleanFlag('enable-v2', 'false', 'serve the v2 API, too'),
 ];
 
@@ -65,6 +67,7 @@ const clustering: readonly FlagSpec[] = [
   textFlag('initial-cluster-token', 'etcd-cluster', 'tells clusters with the same addresses apart'),
   booleanFlag('strict-reconfig-check', 'true', 'refuse changes of the membership that could cost the quorum'),
   booleanFlag('force-new-cluster', 'false', 'forget the other members and go on alone'),
+  countFlag('skip-entry', '0', 'index of an entry that could not be applied and is to be passed over'),
   textFlag('auto-compaction-mode', 'periodic', 'periodic or revision'),
   textFlag('auto-compaction-retention', '0', 'hours, a time such as 5m, or revisions to keep; 0: all'),
 ];
@@ -80,6 +83,8 @@ const security: readonly FlagSpec[] = [
   booleanFlag('peer-client-cert-auth', 'false', 'other members must show a certificate'),
   textFlag('peer-trusted-ca-file', '', 'whose certificates of members are good'),
   booleanFlag('peer-auto-tls', 'false', 'make a certificate for other members'),
+  textFlag('cors', '', 'origins (URLs) of web pages that may ask, comma separated; *: all'),
+  textFlag('host-whitelist', '*', 'names by which plain HTTP may call this member, comma separated; *: all'),
   textFlag('auth-token', 'simple', 'simple, or jwt,sign-method=...,pub-key=...,priv-key=...,ttl=...'),
   countFlag('auth-token-ttl', '300', 'seconds that a simple token lives on after its last use'),
   countFlag('bcrypt-cost', '10', 'rounds of password hashes, 4 to 31, as a power of two'),
@@ -111,11 +116,11 @@ export const flagSpecs: readonly FlagSpec[] = flagGroups.flatMap(({ flags }) => 
 export const flagsOfEtcdOnly: ReadonlySet<string> = new Set(
   [
     'config-file wal-dir max-snapshots max-wals backend-batch-interval backend-batch-limit max-txn-ops',
-    'max-request-bytes max-concurrent-streams grpc-keepalive-min-time grpc-keepalive-interval',
+    'max-request-bytes grpc-keepalive-min-time grpc-keepalive-interval',
     'grpc-keepalive-timeout discovery discovery-fallback discovery-proxy discovery-srv',
     'discovery-srv-name pre-vote client-crl-file client-cert-allowed-hostname peer-cert-allowed-cn',
-    'peer-cert-allowed-hostname peer-crl-file cipher-suites cors host-whitelist enable-pprof',
-    'listen-metrics-urls log-outputs debug log-package-levels proxy proxy-failure-wait',
+    'peer-cert-allowed-hostname peer-crl-file cipher-suites enable-pprof',
+    'log-outputs debug log-package-levels proxy proxy-failure-wait',
     'proxy-refresh-interval proxy-dial-timeout proxy-write-timeout proxy-read-timeout',
     'experimental-initial-corrupt-check experimental-enable-v2v3',
     'experimental-peer-skip-client-san-verification experimental-backend-bbolt-freelist-type',

@@ -8,6 +8,8 @@
  * etcd's ids have 64 bits, and the numbers of the core 53: `WideIds` says which number stands for which id.
  */
 import { createHash } from 'node:crypto';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { compareStrings } from '../../base/bytes.ts';
 import { type NodeId, nodeId, NodeIdTable } from '../../base/ids.ts';
 import { ProtobufError, ProtobufReader, type ProtobufWriter } from '../../base/protobuf.ts';
@@ -15,6 +17,7 @@ import type { Disk } from '../../ports.ts';
 import { walDirectory } from '../../server/boot.ts';
 import { type InitialMember, type MemberConfig, memberDefaults } from '../../server/config.ts';
 import { parseSegmentName } from '../../storage/wal/record.ts';
+import { ConfigError } from './errors.ts';
 import type { ServeConfig } from './serve_config.ts';
 
 /** Who a member is that joins a cluster which has added it: what the others say. */
@@ -66,6 +69,7 @@ export function memberConfigOf(config: ServeConfig, disk: Disk, joined: JoinedCl
     electionTicks,
     strictReconfiguration,
     forceNewCluster,
+    skippedEntries: skippedEntriesOf(config),
     joins,
     leaseCheckpoints,
     corruptCheckMs,
@@ -82,6 +86,49 @@ export function memberConfigOf(config: ServeConfig, disk: Disk, joined: JoinedCl
     newMemberId: addedMemberId,
     ids,
   };
+}
+
+// --- an entry that can't be applied
+
+/**
+ * Entries over which this member has ended, and those that it passes over since: `17 skipped`, a line for each. The way past one is
+ * remembered, since the log is read again from the last snapshot on at every start.
+ */
+const unappliedPath = join('member', 'unapplied');
+const skippedWord = ' skipped';
+
+function unappliedLines(directory: string): readonly string[] {
+  const path = join(directory, unappliedPath);
+  return existsSync(path) ? readFileSync(path, 'utf8').split('\n').filter(Boolean) : [];
+}
+
+/** The member ends over this entry. Makes `--skip-entry` possible for it, and for no other. */
+export function noteUnapplied(directory: string, index: number): void {
+  try {
+    const skipped = unappliedLines(directory).filter((line) => line.endsWith(skippedWord));
+    writeFileSync(join(directory, unappliedPath), [...skipped, `${index}\n`].join('\n'));
+  } catch {
+    // The disk may be what is wrong; why the member ends must be told all the same.
+  }
+}
+
+/** What is to be passed over: not an entry that others can apply, by a typing error, only one over which this member ended. */
+function skippedEntriesOf({ skippedEntry: asked, dataDirectory }: ServeConfig): ReadonlySet<number> {
+  const lines = unappliedLines(dataDirectory);
+  const skipped = lines.filter((line) => line.endsWith(skippedWord)).map((line) => Number.parseInt(line, 10));
+  if (asked === 0 || skipped.includes(asked)) return new Set(skipped);
+  if (!lines.includes(String(asked))) {
+    const failing = lines.find((line) => !line.endsWith(skippedWord));
+    const found =
+      failing === undefined ? 'it has not ended over any' : `the one over which it ended is ${failing}`;
+    throw new ConfigError(`--skip-entry=${asked}: this member could apply that entry; ${found}`);
+  }
+  const noted = [...skipped, asked];
+  writeFileSync(
+    join(dataDirectory, unappliedPath),
+    noted.map((index) => `${index}${skippedWord}\n`).join(''),
+  );
+  return new Set(noted);
 }
 
 function localId(ids: NodeIdTable, foreign: bigint): NodeId {
@@ -191,10 +238,13 @@ export class WideIds extends NodeIdTable {
   private readonly numbers = new Map<bigint, NodeId>();
   private readonly wide = new Map<NodeId, bigint>();
 
+  override find(foreign: bigint): NodeId | null {
+    return foreign < keptBelowBig ? nodeId(Number(foreign)) : (this.numbers.get(foreign) ?? null);
+  }
+
   override local(foreign: bigint): NodeId {
-    if (foreign < keptBelowBig) return nodeId(Number(foreign));
-    const known = this.numbers.get(foreign);
-    if (known !== undefined) return known;
+    const known = this.find(foreign);
+    if (known !== null) return known;
     let number = nodeId(keptBelow + Number(foreign >> cutBits));
     while (this.wide.has(number)) number = nodeId(number - 1);
     this.numbers.set(foreign, number);

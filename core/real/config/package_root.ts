@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { Worker, type WorkerOptions } from 'node:worker_threads';
 
 /**
  * The folder of detcd's package.json, ending in a slash: files that are delivered beside the code are found from there, whether the
@@ -14,7 +15,17 @@ function above(folder: URL): URL {
   return above(parent);
 }
 
-/** What a thread of this package runs. Node can't run the sources in a thread, so it is the bundled file that the build made. */
-export function threadUrl(thread: 'swarm' | 'shrink' | 'hash'): URL {
-  return new URL(`dist/program/${thread}_thread.js`, packageRoot);
+/**
+ * Starts a thread of this package. Node can't run the sources in one, so it runs the bundled file that the build made. Its environment says
+ * where the program's compile cache is (see bin/detcd.mjs): threads don't hear of it otherwise.
+ */
+export function startThread(
+  thread: 'swarm' | 'shrink' | 'hash' | 'watchdog' | 'program',
+  options: WorkerOptions = {},
+): Worker {
+  const cache = fileURLToPath(new URL('dist/compile_cache', packageRoot));
+  return new Worker(new URL(`dist/program/${thread}_thread.js`, packageRoot), {
+    ...options,
+    env: { NODE_COMPILE_CACHE: cache, ...process.env },
+  });
 }

@@ -32,6 +32,8 @@ export interface ServeConfig {
   readonly name: string;
   readonly dataDirectory: string;
   readonly listenClientUrls: readonly ListenUrl[];
+  /** They answer /metrics and /health, and nothing else. */
+  readonly listenMetricsUrls: readonly ListenUrl[];
   readonly advertiseClientUrls: readonly string[];
   readonly listenPeerUrls: readonly ListenUrl[];
   readonly advertisePeerUrls: readonly string[];
@@ -47,10 +49,17 @@ export interface ServeConfig {
   readonly autoCompaction: AutoCompaction;
   readonly strictReconfiguration: boolean;
   readonly forceNewCluster: boolean;
+  /** 0: none. */
+  readonly skippedEntry: number;
   readonly leaseCheckpoints: boolean;
   readonly corruptCheckMs: number;
   readonly compactionBatchLimit: number;
+  readonly streamsMax: number;
   readonly enableV2: boolean;
+  /** Origins of web pages that may ask; `*`: all. */
+  readonly cors: readonly string[];
+  /** Names by which plain HTTP may call this member; `*`: all. */
+  readonly hostWhitelist: readonly string[];
   readonly clientTls: TlsFiles;
   readonly peerTls: TlsFiles;
   readonly authToken: AuthTokenOptions;
@@ -72,6 +81,8 @@ export function serveConfigOf(flags: FlagValues): ServeConfig {
   if (flags.isGiven('listen-client-urls') && !flags.isGiven('advertise-client-urls')) {
     throw new ConfigError('--advertise-client-urls is required when --listen-client-urls is set explicitly');
   }
+  const metricsUrls = flags.text('listen-metrics-urls');
+  const listenMetricsUrls = metricsUrls === '' ? [] : parseListenUrls('listen-metrics-urls', metricsUrls);
   const advertisePeerUrls = parseUrls(
     'initial-advertise-peer-urls',
     flags.text('initial-advertise-peer-urls'),
@@ -80,6 +91,7 @@ export function serveConfigOf(flags: FlagValues): ServeConfig {
     name,
     dataDirectory: flags.text('data-dir') === '' ? `${name}.etcd` : flags.text('data-dir'),
     listenClientUrls,
+    listenMetricsUrls,
     advertiseClientUrls: parseUrls('advertise-client-urls', flags.text('advertise-client-urls')),
     listenPeerUrls: parseListenUrls('listen-peer-urls', flags.text('listen-peer-urls')),
     advertisePeerUrls,
@@ -94,10 +106,17 @@ export function serveConfigOf(flags: FlagValues): ServeConfig {
     autoCompaction: autoCompactionOf(flags),
     strictReconfiguration: flags.boolean('strict-reconfig-check'),
     forceNewCluster: flags.boolean('force-new-cluster'),
+    skippedEntry: flags.count('skip-entry'),
     leaseCheckpoints: flags.boolean('experimental-enable-lease-checkpoint'),
     corruptCheckMs: flags.duration('experimental-corrupt-check-time'),
     compactionBatchLimit: atLeast(flags, 'experimental-compaction-batch-limit', 1),
+    streamsMax: atLeast(flags, 'max-concurrent-streams', 1),
     enableV2: flags.boolean('enable-v2'),
+    cors: corsOf(flags.text('cors')),
+    hostWhitelist: flags
+      .text('host-whitelist')
+      .split(',')
+      .map((host) => host.trim()),
     clientTls: tlsOf(flags, ''),
     peerTls: tlsOf(flags, 'peer-'),
     authToken: parseAuthToken(flags.text('auth-token')),
@@ -107,9 +126,14 @@ export function serveConfigOf(flags: FlagValues): ServeConfig {
     logForm: wordOf(flags, 'logger', ['capnslog', 'zap']),
     metrics: wordOf(flags, 'metrics', ['basic', 'extensive']),
   };
-  checkTls(config.listenClientUrls, config.clientTls, '', 'client');
+  checkTls([...config.listenClientUrls, ...listenMetricsUrls], config.clientTls, '', 'client');
   checkTls(config.listenPeerUrls, config.peerTls, 'peer-', 'peer');
   return config;
+}
+
+function corsOf(value: string): readonly string[] {
+  if (value === '') return [];
+  return value === '*' ? [value] : parseUrls('cors', value);
 }
 
 function wordOf<Word extends string>(flags: FlagValues, name: string, words: readonly Word[]): Word {

@@ -358,7 +358,7 @@ function roleLines(role: string, { perm }: RoleGetResponse): ByteString {
   const may = (...types: readonly string[]): readonly string[] =>
     role === 'root'
       ? [everything]
-      : perm.filter(({ permType }) => types.includes(permType)).map(permissionLine);
+      : perm.filter(({ permType }) => types.includes(String(permType))).map(permissionLine);
   return lines(
     `Role ${role}`,
     'KV Read:',

@@ -8,6 +8,7 @@ import type { AnySchema, MessageSchema, NamedField, RawMessage, ValueType } from
 import { encodeMessage } from '../../api/wire.ts';
 import { encodeBase64 } from '../../base/base64.ts';
 import { type ByteString, emptyByteString, fromBytes, fromText, toText } from '../../base/bytes.ts';
+import { enumNumber } from '../../base/protobuf.ts';
 import type { KeyValue } from '../../store/mvcc/revision.ts';
 import { ctlExit, CtlFailure } from './failure.ts';
 
@@ -180,7 +181,7 @@ function valueText(type: ValueType, value: unknown): string {
     case 'string':
       return quote(toText(value as ByteString));
     case 'enum':
-      return String(type.names.indexOf(String(value)));
+      return String(enumNumber(type.names, value as string | number));
     case 'message':
       return messageToGoJson(type.schema() as MessageSchema<AnySchema>, value as AnySchema);
     default:

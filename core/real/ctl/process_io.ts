@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { ReadStream } from 'node:tty';
 import { type ByteString, fromBytes, fromText } from '../../base/bytes.ts';
+import { printBytes, printOut } from '../host/printing.ts';
 import type { CtlIo } from './command.ts';
 import { ctlExit, CtlFailure, fileReason } from './failure.ts';
 
@@ -52,9 +53,9 @@ class Input {
 /** One character at a time, shown to nobody. */
 function readSecret(prompt: string): Promise<string> {
   const input = process.stdin as ReadStream;
-  process.stdout.write(prompt);
+  printOut(prompt);
   if (!input.isTTY) {
-    process.stdout.write('\n');
+    printOut('\n');
     return Promise.resolve('');
   }
   input.setRawMode(true);
@@ -64,7 +65,7 @@ function readSecret(prompt: string): Promise<string> {
       input.off('data', take);
       input.setRawMode(false);
       input.pause();
-      process.stdout.write('\n');
+      printOut('\n');
     };
     const take = (part: Buffer): void => {
       for (const character of part.toString()) {
@@ -90,8 +91,8 @@ export function processIo(): CtlIo {
   const input = new Input();
   let interrupted: Promise<void> | null = null;
   return {
-    out: (bytes) => void process.stdout.write(Buffer.from(bytes, 'latin1')),
-    err: (text) => void process.stderr.write(Buffer.from(fromText(text), 'latin1')),
+    out: (bytes) => printBytes(process.stdout, bytes),
+    err: (text) => printBytes(process.stderr, fromText(text)),
     readLine: () => input.line(),
     readAll: () => input.all(),
     readSecret,

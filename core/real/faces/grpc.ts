@@ -10,16 +10,20 @@
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import type { Duplex } from 'node:stream';
+import { TLSSocket } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 import {
   type handleUnaryCall,
+  logVerbosity,
   type Metadata,
+  type MethodDefinition,
   Server,
   ServerCredentials,
   type ServerDuplexStream,
   type ServerUnaryCall,
   type ServerWritableStream,
   type ServiceDefinition,
+  setLogVerbosity,
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
@@ -38,15 +42,24 @@ import {
   watchRpc,
 } from '../../api/rpcs.ts';
 import type { WatchRequest, WatchResponse } from '../../api/watch.ts';
-import { bodyOf, decodeMessage, requestOf, rpcOf } from '../../api/wire.ts';
+import { bodyOf, encodeResponse, requestOf, rpcOf } from '../../api/wire.ts';
 import { type ByteString, fromBytes, fromText } from '../../base/bytes.ts';
 import { type NodeId, noNode } from '../../base/ids.ts';
-import { requestBytesMax } from '../../limits.ts';
+import {
+  allUnreadBytesMax,
+  keepAlivesWaitingMax,
+  pairsPerTurn,
+  requestBytesMax,
+  unreadBytesMax,
+} from '../../limits.ts';
 import type { Log } from '../../ports.ts';
+import { answerBytes } from '../../server/apply_kv.ts';
 import type { Member } from '../../server/member.ts';
 import { errorOfReason, reasonOf, RequestFailure, statusOf } from '../config/errors.ts';
 import { packageRoot } from '../config/package_root.ts';
-import type { MemberHost } from '../host/member_host.ts';
+import type { ServedMember } from '../host/member_host.ts';
+import { toStranger } from '../security/strangers.ts';
+import { gatedSocketOf } from '../security/frame_gate.ts';
 import type { CertificateNames } from '../security/tokens.ts';
 import {
   type MessageBytes,
@@ -67,7 +80,7 @@ const sessionMemoryMb = 1024;
 
 /** The services of etcd that are methods of the member. */
 export function memberMethods(
-  host: MemberHost,
+  host: ServedMember,
   credentials: Credentials,
   monitor: LeaderMonitor,
 ): readonly ServedMethod[] {
@@ -79,11 +92,13 @@ export function memberMethods(
   ];
 }
 
-export function newGrpcServer(): Server {
+export function newGrpcServer(streamsMax: number): Server {
+  // It would print each header that it dislikes, as long and as raw as a stranger sent it.
+  if (process.env['GRPC_VERBOSITY'] === undefined) setLogVerbosity(logVerbosity.NONE);
   return new Server({
     'grpc.max_receive_message_length': requestBytesMax + overheadBytes,
     'grpc.max_send_message_length': -1,
-    'grpc.max_concurrent_streams': uint32Max,
+    'grpc.max_concurrent_streams': Math.min(streamsMax, uint32Max),
     'grpc-node.max_session_memory': sessionMemoryMb,
   });
 }
@@ -138,22 +153,92 @@ export function injectorOf(server: Server): ConnectionInjector {
   return server.createConnectionInjector(ServerCredentials.createInsecure());
 }
 
+/** Answers below are not counted: their number is bounded by that of the streams. */
+const smallBytes = 64 * 1024;
+
+/** Small answers always go out: whoever reads a long list may write meanwhile. */
+function isLarge(response: SuccessResponse): boolean {
+  const { kind } = response;
+  const isOfKeys = kind === 'range' || kind === 'put' || kind === 'delete_range' || kind === 'txn';
+  const bytes = isOfKeys ? answerBytes(response) : encodeResponse(response).length;
+  return bytes > smallBytes;
+}
+
+type UnaryCall = ServerUnaryCall<unknown, unknown>;
+
+/** Large answers that wait for their clients to read them. */
+class Unread {
+  /** Of all messages, ever. */
+  private sentBytes = 0;
+  private allBytes = 0;
+  private readonly byClient = new Map<string, number>();
+
+  /** The same method, whose answers are counted as they are written. */
+  counted<Request, Response>(
+    definition: MethodDefinition<Request, Response>,
+  ): MethodDefinition<Request, Response> {
+    return {
+      ...definition,
+      responseSerialize: (value) => {
+        const bytes = definition.responseSerialize(value);
+        this.sentBytes += bytes.length;
+        return bytes;
+      },
+    };
+  }
+
+  /** Whether the client of this call leaves so much lying that it gets no more. */
+  isFull(call: UnaryCall): boolean {
+    if (this.allBytes <= unreadBytesMax) return false;
+    const own = this.byClient.get(peerOf(call)) ?? 0;
+    return own > unreadBytesMax || (own > 0 && this.allBytes > allUnreadBytesMax);
+  }
+
+  /** Answers, and counts what that has sent until the call is over. */
+  note(call: UnaryCall, answer: () => void): void {
+    const before = this.sentBytes;
+    answer();
+    const size = this.sentBytes - before;
+    if (size < smallBytes || call.cancelled) return;
+    const client = peerOf(call);
+    this.add(client, size);
+    call.once('cancelled', () => this.add(client, -size));
+  }
+
+  private add(client: string, bytes: number): void {
+    this.allBytes += bytes;
+    const own = (this.byClient.get(client) ?? 0) + bytes;
+    if (own === 0) this.byClient.delete(client);
+    else this.byClient.set(client, own);
+  }
+}
+
 /** All methods with one answer for one request: they go to the member as they are. */
-function unaryMethods(host: MemberHost, credentials: Credentials): readonly ServedMethod[] {
+function unaryMethods(host: ServedMember, credentials: Credentials): readonly ServedMethod[] {
+  const unread = new Unread();
   return requestKinds
     .filter((kind) => kind !== 'lease_keep_alive')
-    .map((kind) => served(methodOf(rpcOf(kind), 'unary'), unaryHandler(host, credentials, kind)));
+    .map((kind) => {
+      const definition = unread.counted(methodOf(rpcOf(kind), 'unary'));
+      return served(definition, unaryHandler(host, credentials, unread, kind));
+    });
 }
 
 function unaryHandler(
-  host: MemberHost,
+  host: ServedMember,
   credentials: Credentials,
+  unread: Unread,
   kind: RequestKind,
 ): handleUnaryCall<unknown, unknown> {
   return (call, callback) => {
+    const send = (response: SuccessResponse): void =>
+      unread.note(call, () => callback(null, bodyOf(response)));
     const answer = (response: ClientResponse): void => {
       if (response.kind === 'error') callback(statusOf(response));
-      else callback(null, bodyOf(response satisfies SuccessResponse));
+      else if (unread.isFull(call) && isLarge(response)) callback(statusOf(errors.tooManyRequests));
+      else if (response.kind === 'range' && response.range.kvs.length > pairsPerTurn)
+        setTimeout(toStranger(send), 0, response);
+      else send(response);
     };
     if (requiresLeader(call.metadata) && host.member.leader === noNode) answer(errors.noLeader);
     else host.call(requestOf(kind, call.request), credentials.ofCall(call), answer);
@@ -164,7 +249,7 @@ type KeepAliveCall = ServerDuplexStream<LeaseKeepAliveRequest, LeaseKeepAliveRes
 
 /** LeaseKeepAlive: a stream in which each request gets one answer, in order. */
 function leaseKeepAliveMethod(
-  host: MemberHost,
+  host: ServedMember,
   credentials: Credentials,
   monitor: LeaderMonitor,
 ): ServedMethod {
@@ -174,7 +259,7 @@ function leaseKeepAliveMethod(
 }
 
 function serveKeepAlives(
-  host: MemberHost,
+  host: ServedMember,
   credentials: Credentials,
   monitor: LeaderMonitor,
   call: KeepAliveCall,
@@ -195,8 +280,9 @@ function serveKeepAlives(
   };
   let hasEnded = false;
   const next = (): void => {
-    const request = requests.shift();
     if (!isOpen || isWaiting) return;
+    const request = requests.shift();
+    if (requests.length === 0 && call.isPaused()) call.resume();
     if (request === undefined) {
       if (hasEnded) {
         close();
@@ -208,16 +294,19 @@ function serveKeepAlives(
     host.call({ kind: 'lease_keep_alive', lease_keep_alive: request }, token, answer);
   };
   const answer = (response: ClientResponse): void => {
-    isWaiting = false;
     if (!isOpen) return;
     if (response.kind === 'lease_keep_alive') {
-      call.write(response.lease_keep_alive);
-      next();
+      // The next one when this is gone: who does not read is not served on.
+      call.write(response.lease_keep_alive, () => {
+        isWaiting = false;
+        next();
+      });
     } else if (response.kind === 'error') fail(response.message);
   };
   if (requiresLeader(call.metadata)) forget = monitor.add(fail);
   call.on('data', (request: LeaseKeepAliveRequest) => {
     requests.push(request);
+    if (requests.length > keepAlivesWaitingMax) call.pause();
     if (!isWaiting) next();
   });
   call.on('end', () => {
@@ -228,24 +317,17 @@ function serveKeepAlives(
   call.on('error', close);
 }
 
-type WatchCall = ServerDuplexStream<WatchRequest | null, WatchResponse>;
+type WatchCall = ServerDuplexStream<WatchRequest, WatchResponse>;
 
 /** Watch: a stream of requests and a stream of answers, which the member sends only as fast as the connection takes them. */
-function watchMethod(host: MemberHost, credentials: Credentials, monitor: LeaderMonitor): ServedMethod {
-  const definition = methodOf(watchRpc, 'bothStream');
-  return served(
-    {
-      ...definition,
-      // A request in which nothing is chosen changes nothing (etcd).
-      requestDeserialize: (bytes: Buffer) =>
-        bytes.length === 0 ? (null as unknown as WatchRequest) : decodeMessage(watchRpc.request, bytes),
-    },
-    (call: WatchCall) => serveWatch(host, credentials, monitor, call),
+function watchMethod(host: ServedMember, credentials: Credentials, monitor: LeaderMonitor): ServedMethod {
+  return served(methodOf(watchRpc, 'bothStream'), (call: WatchCall) =>
+    serveWatch(host, credentials, monitor, call),
   );
 }
 
 function serveWatch(
-  host: MemberHost,
+  host: ServedMember,
   credentials: Credentials,
   monitor: LeaderMonitor,
   call: WatchCall,
@@ -283,8 +365,8 @@ function serveWatch(
       end(reason);
     });
   }
-  call.on('data', (request: WatchRequest | null) => {
-    if (isOpen && request !== null) watch.request(request);
+  call.on('data', (request: WatchRequest) => {
+    if (isOpen) watch.request(request);
   });
   // The end of the requests is not the end of the watch: it goes on until the client cancels it or is gone.
   call.on('cancelled', close);
@@ -302,7 +384,7 @@ const emptyHeader = { cluster_id: 0n, member_id: 0n, revision: 0, raft_term: 0 }
  * owner may not have it. Whoever does not take all of it must end it (`return`).
  */
 export async function* snapshotPieces(
-  host: MemberHost,
+  host: ServedMember,
   token: ByteString | undefined,
 ): AsyncGenerator<SnapshotResponse, void> {
   const startedMs = performance.now();
@@ -341,7 +423,7 @@ export function snapshotError(failure: unknown): ErrorResponse {
   return errorOfReason(reasonOf(failure));
 }
 
-function snapshotMethod(host: MemberHost, credentials: Credentials): ServedMethod {
+function snapshotMethod(host: ServedMember, credentials: Credentials): ServedMethod {
   const definition = methodOf(snapshotRpc, 'serverStream');
   return served(definition, (call: ServerWritableStream<SnapshotRequest, SnapshotResponse>) => {
     const gone = new Promise<false>((resolve) => call.once('cancelled', () => resolve(false)));
@@ -356,7 +438,12 @@ function snapshotMethod(host: MemberHost, credentials: Credentials): ServedMetho
 }
 
 /** What all kinds of calls have. */
-type SurfaceCall = Pick<ServerUnaryCall<unknown, unknown>, 'metadata' | 'getAuthContext'>;
+function peerOf(call: Pick<UnaryCall, 'getPeer'>): string {
+  const socket = gatedSocketOf(call);
+  return socket === null ? call.getPeer() : `${socket.remoteAddress}:${socket.remotePort}`;
+}
+
+type SurfaceCall = Pick<UnaryCall, 'metadata' | 'getAuthContext'>;
 
 /** Tells who calls: by a token, or, with --client-cert-auth, by the certificate's name. */
 export class Credentials {
@@ -375,7 +462,10 @@ export class Credentials {
 
   private ofCertificate(call: SurfaceCall): ByteString | undefined {
     if (this.names === null) return undefined;
-    const name = call.getAuthContext()?.sslPeerCertificate?.subject.CN;
+    const socket = gatedSocketOf(call);
+    const certificate =
+      socket instanceof TLSSocket ? socket.getPeerCertificate() : call.getAuthContext()?.sslPeerCertificate;
+    const name = certificate?.subject?.CN;
     return typeof name === 'string' && name !== '' ? this.names.tokenFor(name) : undefined;
   }
 

@@ -17,11 +17,12 @@ import {
 } from '../../api/json.ts';
 import type { SnapshotResponse } from '../../api/maintenance.ts';
 import type { ClientResponse, RequestKind } from '../../api/rpcs.ts';
-import { type ByteString, fromText } from '../../base/bytes.ts';
+import { type ByteString, fromText, hexDigits } from '../../base/bytes.ts';
 import { noNode } from '../../base/ids.ts';
+import { cleanPath } from '../../store/v2/tree.ts';
 import { etcdVersion } from '../../version.ts';
 import { errorOfReason, RequestFailure } from '../config/errors.ts';
-import type { MemberHost } from '../host/member_host.ts';
+import type { ServedMember } from '../host/member_host.ts';
 import { type Credentials, sendSnapshot, snapshotError, snapshotPieces } from './grpc.ts';
 import type { LockGateway } from './lock.ts';
 import {
@@ -31,13 +32,15 @@ import {
   type HttpPart,
   invalidArgument,
   notFound,
+  percentDecoded,
   readBody,
   refuse,
   streamError,
 } from './reply.ts';
 
 interface HttpFaceParts {
-  readonly host: MemberHost;
+  readonly host: ServedMember;
+  readonly origins: Origins;
   readonly gateway: Gateway;
   readonly metrics: HttpPart;
   /** Null: the v2 API is off. */
@@ -55,20 +58,27 @@ export class HttpFace {
   handle(request: IncomingMessage, response: ServerResponse): void {
     // A client that is gone is told nothing more.
     response.on('error', () => undefined);
-    const path = (request.url ?? '/').split('?', 1)[0] as string;
-    if (!isDecodable(path)) {
+    const asked = targetOf(request.url ?? '/');
+    if (asked === null) {
       response.setHeader('Connection', 'close');
       answerText(response, 400, '400 Bad Request');
       return;
     }
-    // etcd --cors, whose standard is everybody.
-    response.setHeader('Access-Control-Allow-Headers', 'accept, content-type, authorization');
-    response.setHeader('Access-Control-Allow-Methods', 'POST, GET, OPTIONS, PUT, DELETE');
-    response.setHeader('Access-Control-Allow-Origin', '*');
-    if (request.method === 'OPTIONS') {
-      response.end();
-      return;
-    }
+    if (!this.parts.origins.admits(request, response)) return;
+    if (asked.isClean) this.route(request, response, asked.path);
+    else redirect(request, response, asked);
+  }
+
+  /** On an address for figures alone (etcd: --listen-metrics-urls). */
+  handleFigures(request: IncomingMessage, response: ServerResponse): void {
+    response.on('error', () => undefined);
+    const { host, metrics } = this.parts;
+    const path = targetOf(request.url ?? '/')?.path;
+    if (path === '/health') void health(host, request, response);
+    else if (path === undefined || !metrics.handle(request, response, path)) notFound(response);
+  }
+
+  private route(request: IncomingMessage, response: ServerResponse, path: ByteString): void {
     const { host, gateway, metrics, v2 } = this.parts;
     if (path === '/health') void health(host, request, response);
     else if (path === '/version') this.version(response);
@@ -82,17 +92,109 @@ export class HttpFace {
   }
 }
 
-function isDecodable(path: string): boolean {
-  try {
-    decodeURIComponent(path);
-    return true;
-  } catch {
+/** What a request line asks for. */
+interface Target {
+  /** Decoded, and clean: no `..` is left in it, however it was written. */
+  readonly path: ByteString;
+  /** With its question mark; empty if there is none. */
+  readonly query: string;
+  /** The client has written it so. Else it is sent to the clean one, as Go's server does. */
+  readonly isClean: boolean;
+}
+
+/** Null: it has an escape that is none. */
+function targetOf(url: string): Target | null {
+  const [, written = '', query = ''] = /^(?:https?:\/\/[^/?]*)?([^?]*)(.*)$/is.exec(url) ?? [];
+  const decoded = percentDecoded(written);
+  if (decoded === null) return null;
+  const clean = cleanPath(decoded);
+  const path = decoded.endsWith('/') && clean !== '/' ? (`${clean}/` as ByteString) : clean;
+  return { path, query, isClean: path === decoded };
+}
+
+const htmlSigns: Readonly<Record<string, string>> = {
+  '"': '&#34;',
+  '<': '&lt;',
+  '>': '&gt;',
+  '&': '&amp;',
+  "'": '&#39;',
+};
+
+function redirect({ method }: IncomingMessage, response: ServerResponse, { path, query }: Target): void {
+  const place = path.replace(
+    /[^\w$&+,/:;=@.~-]/g,
+    (byte) => `%${hexDigits(byte.charCodeAt(0), 2).toUpperCase()}`,
+  );
+  response.setHeader('Location', place + query);
+  const shown = (place + query).replace(/["<>&']/g, (sign) => htmlSigns[sign] ?? '');
+  const page = method === 'GET' ? `<a href="${shown}">Moved Permanently</a>.\n\n` : '';
+  if (page !== '') response.setHeader('Content-Type', 'text/html; charset=utf-8');
+  response.writeHead(301, { 'Content-Length': page.length });
+  response.end(page);
+}
+
+const methodsAllowed = 'POST, GET, OPTIONS, PUT, DELETE';
+
+/**
+ * Which web pages may ask this member. A browser lets a page of any site send a POST to any address, a member on this machine included, and
+ * names the page in the header Origin; programs that are no browsers send none. A name that the page's owner can point at this machine later
+ * (DNS rebinding) changes nothing: the origin stays the page's.
+ */
+export class Origins {
+  private readonly allowed: ReadonlySet<string>;
+  private readonly hosts: ReadonlySet<string>;
+
+  /** `cors`: origins as etcd's flag has them, or `*`; `hosts`: what a plain request may call this member, or `*`. */
+  constructor(cors: readonly string[], hosts: readonly string[]) {
+    this.allowed = new Set(cors.map(originOf));
+    this.hosts = new Set(hosts);
+  }
+
+  /** False: it is answered. */
+  admits(request: IncomingMessage, response: ServerResponse): boolean {
+    const { origin, host = '' } = request.headers;
+    const name = hostNameOf(host);
+    if (!('encrypted' in request.socket) && !this.hosts.has('*') && !this.hosts.has(name)) {
+      refuseHost(response, name);
+      return false;
+    }
+    const shown = this.allowed.has('*') ? '*' : this.allowed.has(originOf(origin ?? '')) ? origin : undefined;
+    if (shown !== undefined) {
+      response.setHeader('Access-Control-Allow-Headers', 'accept, content-type, authorization');
+      response.setHeader('Access-Control-Allow-Methods', methodsAllowed);
+      response.setHeader('Access-Control-Allow-Origin', shown);
+    }
+    if (request.method === 'OPTIONS') response.end();
+    else if (origin === undefined || shown !== undefined) return true;
+    else
+      answerText(
+        response,
+        403,
+        `a web page of ${JSON.stringify(origin)} may not ask this member: see --cors\n`,
+      );
     return false;
   }
 }
 
+/** Browsers leave out a scheme's own port, etcd's flag asks for it. */
+function originOf(text: string): string {
+  return text.replace(/^(http:.*):80$|^(https:.*):443$/, '$1$2');
+}
+
+/** Without the port, and the brackets of IPv6. */
+function hostNameOf(host: string): string {
+  return host.replace(/:\d*$/, '').replace(/^\[(.*)\]$/, '$1');
+}
+
+/** Misdirected Request, as etcd answers it. */
+function refuseHost(response: ServerResponse, name: string): void {
+  response.setHeader('X-Content-Type-Options', 'nosniff');
+  const remedy = 'call it by a name of --host-whitelist, add this one there, or use TLS';
+  answerText(response, 421, `this member does not go by the name ${JSON.stringify(name)}: ${remedy}\n`);
+}
+
 /** What tells that this member can serve: no alarm, a leader, and a linearizable read that succeeds (etcd: checkHealth). */
-async function health(host: MemberHost, request: IncomingMessage, response: ServerResponse): Promise<void> {
+async function health(host: ServedMember, request: IncomingMessage, response: ServerResponse): Promise<void> {
   if (request.method !== 'GET') {
     response.setHeader('Allow', 'GET');
     answerText(response, 405, 'Method Not Allowed\n');
@@ -103,7 +205,7 @@ async function health(host: MemberHost, request: IncomingMessage, response: Serv
   answerText(response, isHealthy ? 200 : 503, `{"health":"${isHealthy}"}`);
 }
 
-async function isServing(host: MemberHost): Promise<boolean> {
+async function isServing(host: ServedMember): Promise<boolean> {
   const { state, member } = host;
   if (state === null || state.alarms.list('NONE').length > 0 || member.leader === noNode) return false;
   const answer = await host.request({ kind: 'range', range: { key: fromText('health') } }, undefined);
@@ -119,11 +221,11 @@ function presentPath(path: string): string | null {
 
 /** gRPC's services as JSON over HTTP/1 (etcd's grpc-gateway). */
 export class Gateway {
-  private readonly host: MemberHost;
+  private readonly host: ServedMember;
   private readonly credentials: Credentials;
   private readonly locks: LockGateway;
 
-  constructor(host: MemberHost, credentials: Credentials, locks: LockGateway) {
+  constructor(host: ServedMember, credentials: Credentials, locks: LockGateway) {
     this.host = host;
     this.credentials = credentials;
     this.locks = locks;
@@ -147,8 +249,9 @@ export class Gateway {
       answerText(response, 405, 'Method Not Allowed\n');
       return;
     }
-    const body = await readBody(request, response);
-    if (body === null) return;
+    const bytes = await readBody(request, response);
+    if (bytes === null) return;
+    const body = bytes.toString();
     const token = this.credentials.ofHeader(request.headers.authorization);
     try {
       if (route === null) await this.locks.serve(path, body, token, response);

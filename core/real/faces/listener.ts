@@ -7,12 +7,25 @@
  * dashes, in place: in HPACK's Huffman code both have six bits, so nothing else moves, and later requests refer to the entry that the first one
  * made in the table.
  */
-import { createServer, type Server as HttpServer } from 'node:http';
+import { readFileSync } from 'node:fs';
+import { createServer, type RequestListener, type Server as HttpServer } from 'node:http';
 import { createServer as createTcpServer, type Server as NetServer, type Socket } from 'node:net';
 import { createServer as createTlsServer, type TlsOptions, type TLSSocket } from 'node:tls';
 import type { Server } from '@grpc/grpc-js';
+import { filesReserved, peerConnectionsMax } from '../../limits.ts';
+import type { Log } from '../../ports.ts';
 import { ConfigError } from '../config/errors.ts';
 import type { ListenUrl } from '../config/serve_config.ts';
+import {
+  acknowledged,
+  frameHeaderBytes,
+  FrameType,
+  gated,
+  padded,
+  prefaceBytes,
+  withPriority,
+} from '../security/frame_gate.ts';
+import { Strangers } from '../security/strangers.ts';
 import { type ConnectionInjector, injectorOf } from './grpc.ts';
 import type { HttpFace } from './http.ts';
 
@@ -21,31 +34,37 @@ const closeWithinMs = 1000;
 
 export class ClientFace {
   private readonly http: HttpServer;
+  private readonly figures: HttpServer;
   private readonly grpc: Server;
   private readonly injector: ConnectionInjector;
   private readonly listeners: Listener[] = [];
   private readonly tls: TlsOptions | null;
+  private readonly strangers: Strangers;
 
-  constructor(grpc: Server, http: HttpFace, tls: TlsOptions | null) {
+  constructor(grpc: Server, http: HttpFace, tls: TlsOptions | null, log: Log) {
     this.grpc = grpc;
     this.tls = tls;
+    this.strangers = new Strangers(log);
     this.injector = injectorOf(grpc);
-    this.http = createServer((request, response) => http.handle(request, response));
-    this.http.on('clientError', (_error, socket) => {
-      // Whatever this is, it is no HTTP.
-      if (socket.writable) socket.end('HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n400 Bad Request');
-    });
+    this.http = newHttpServer((request, response) => http.handle(request, response));
+    this.figures = newHttpServer((request, response) => http.handleFigures(request, response));
   }
 
-  /** Throws ConfigError if an address can't be had; none is held then. */
-  async listen(urls: readonly ListenUrl[]): Promise<void> {
-    const takers = {
-      http1: (connection: Socket) => void this.http.emit('connection', connection),
-      http2: (connection: Socket) => this.injector.injectConnection(connection),
-    };
+  /** `figures`: addresses that only tell how the member does. Throws ConfigError if an address can't be had; none is held then. */
+  async listen(urls: readonly ListenUrl[], figures: readonly ListenUrl[]): Promise<void> {
+    const http1 = (server: HttpServer) => (connection: Socket) => void server.emit('connection', connection);
+    const http2 = (connection: Socket): void => this.injector.injectConnection(gated(connection));
+    const all = { http1: http1(this.http), http2 };
+    const few = { http1: http1(this.figures), http2: (connection: Socket) => void connection.destroy() };
+    const share = sharedRoom(connectionsMax());
     try {
-      for (const url of urls) {
+      for (const [url, takers] of [
+        ...urls.map((each) => [each, all] as const),
+        ...figures.map((each) => [each, few] as const),
+      ]) {
         const listener = new Listener(takers, url.isSecure ? this.tls : null);
+        this.strangers.guard(listener.server);
+        share(listener.server);
         this.listeners.push(listener);
         await listener.listen(url);
       }
@@ -58,11 +77,51 @@ export class ClientFace {
   /** Refuses new connections and calls, and ends the rest soon. */
   async close(withinMs: number = closeWithinMs): Promise<void> {
     this.injector.drain(withinMs);
-    this.http.closeIdleConnections();
+    for (const server of [this.http, this.figures]) server.closeIdleConnections();
     await Promise.all(this.listeners.splice(0).map((listener) => listener.close(withinMs)));
     this.injector.destroy();
     this.grpc.forceShutdown();
-    this.http.closeAllConnections();
+    for (const server of [this.http, this.figures]) server.closeAllConnections();
+  }
+}
+
+/** For connections that are handed over: it listens to no address itself. */
+function newHttpServer(handle: RequestListener): HttpServer {
+  const server = createServer(handle);
+  // It looks for slow senders only if it thinks that it listens.
+  server.emit('listening');
+  server.on('clientError', (_error, socket) => {
+    // Whatever this is, it is no HTTP.
+    if (socket.writable) socket.end('HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n400 Bad Request');
+  });
+  return server;
+}
+
+/** For servers that take so many connections together: the next one is closed, whichever it comes to. */
+export function sharedRoom(connections: number): (server: NetServer) => void {
+  let left = connections;
+  const take = (socket: Socket): void => {
+    // Not before the server's own listeners have seen it.
+    if (left === 0) process.nextTick(() => socket.destroy());
+    else {
+      left--;
+      socket.once('close', () => left++);
+    }
+  };
+  return (server) => void server.prependListener('connection', take);
+}
+
+/** More would leave the member without a file for its log. */
+function connectionsMax(): number {
+  const files = Number(/^Max open files\s+(\d+)/m.exec(readLimits())?.[1] ?? Infinity);
+  return Math.max(1, files - filesReserved - peerConnectionsMax);
+}
+
+function readLimits(): string {
+  try {
+    return readFileSync('/proc/self/limits', 'utf8');
+  } catch {
+    return '';
   }
 }
 
@@ -95,7 +154,7 @@ export function listenAt(server: NetServer, { host, port, text }: ListenUrl): Pr
 
 /** One address on which gRPC and HTTP/1 are served alike: the first bytes tell which. */
 class Listener {
-  private readonly server: NetServer;
+  readonly server: NetServer;
   private readonly takers: Takers;
   private readonly connections = new Set<Socket>();
 
@@ -104,7 +163,8 @@ class Listener {
     this.takers = takers;
     if (tls === null) this.server = createTcpServer((socket) => this.accept(socket));
     else {
-      const options = { ...tls, ALPNProtocols: ['h2', 'http/1.1'] };
+      // Clients of gRPC offer h2 alone; who can speak both, as curl, is answered like everybody who asks for pages.
+      const options = { ...tls, ALPNProtocols: ['http/1.1', 'h2'] };
       this.server = createTlsServer(options, (socket) => this.acceptSecure(socket));
       // A failed handshake is the client's affair.
       this.server.on('tlsClientError', (_error, socket: TLSSocket) => socket.destroy());
@@ -172,12 +232,12 @@ class Listener {
   }
 }
 
-const prefaceBytes = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'.length;
-/** More than any client says before its first request; then it is as it is. */
-const heldBytesMax = 64 * 1024;
+/**
+ * More than any client says before it has acknowledged the settings, among it 64 KiB of its first request: without a look at the server's it may
+ * send as much. What is longer is as it is.
+ */
+const heldBytesMax = 128 * 1024;
 
-const FrameType = { headers: 1, settings: 4, windowUpdate: 8 } as const;
-const acknowledged = 0x01;
 /** SETTINGS with nothing in it. */
 const ownSettings = Buffer.from([0, 0, 0, FrameType.settings, 0, 0, 0, 0, 0]);
 
@@ -236,11 +296,6 @@ function framesIn(bytes: Buffer): readonly Frame[] {
   }
   return frames;
 }
-
-/** HTTP/2 frames: 24 bits of length, type, flags, 32 bits of stream. */
-const frameHeaderBytes = 9;
-const padded = 0x08;
-const withPriority = 0x20;
 
 /** Makes the slashes in the authority of a HEADERS frame dashes. Does nothing to what it does not understand. */
 export function mendAuthority(frame: Uint8Array): void {

@@ -19,7 +19,7 @@ import { noNode } from '../../base/ids.ts';
 import { prefixRange } from '../../client/keys.ts';
 import type { KeyValue, LeaseId } from '../../store/mvcc/revision.ts';
 import { errorOfReason, RequestFailure, statusOf } from '../config/errors.ts';
-import type { MemberHost } from '../host/member_host.ts';
+import type { ServedMember } from '../host/member_host.ts';
 import type { Credentials } from './grpc.ts';
 import { methodOf, served, type ServedMethod } from './grpc_method.ts';
 import { answerJson, beginStream, streamError } from './reply.ts';
@@ -316,8 +316,11 @@ async function leaveLine(
   return { header, wasThere: succeeded };
 }
 
+/** What it does are requests to the member, each of which needs its own right. */
+type ServiceRpc<Request, Response> = Omit<Rpc<Request, Response>, 'needs'>;
+
 /** A method of the two services, and what does it. */
-interface LockRpc extends Rpc<unknown, unknown> {
+interface LockRpc extends ServiceRpc<unknown, unknown> {
   readonly run: (client: SessionClient, request: unknown) => Promise<unknown>;
 }
 
@@ -353,7 +356,7 @@ export const lockRpcs: readonly LockRpc[] = [
 ];
 
 /** Answered by a stream. */
-export const observeRpc: Rpc<LeaderRequest, LeaderResponse> = {
+export const observeRpc: ServiceRpc<LeaderRequest, LeaderResponse> = {
   grpcPath: '/v3electionpb.Election/Observe',
   httpPaths: ['/v3/election/observe'],
   request: leaderRequest,
@@ -361,7 +364,7 @@ export const observeRpc: Rpc<LeaderRequest, LeaderResponse> = {
 };
 
 /** The services Lock and Election over gRPC. */
-export function lockMethods(host: MemberHost, credentials: Credentials): readonly ServedMethod[] {
+export function lockMethods(host: ServedMember, credentials: Credentials): readonly ServedMethod[] {
   const unary = lockRpcs.map((rpc) =>
     served(
       methodOf(rpc, 'unary'),
@@ -379,7 +382,7 @@ export function lockMethods(host: MemberHost, credentials: Credentials): readonl
   return [...unary, served(methodOf(observeRpc, 'serverStream'), observeHandler(host, credentials))];
 }
 
-function observeHandler(host: MemberHost, credentials: Credentials) {
+function observeHandler(host: ServedMember, credentials: Credentials) {
   return (call: ServerWritableStream<LeaderRequest, LeaderResponse>): void => {
     const gone = new AbortController();
     call.on('cancelled', () => gone.abort());
@@ -400,9 +403,9 @@ const [observePath] = observeRpc.httpPaths;
 
 /** The services Lock and Election in JSON. */
 export class LockGateway {
-  private readonly host: MemberHost;
+  private readonly host: ServedMember;
 
-  constructor(host: MemberHost) {
+  constructor(host: ServedMember) {
     this.host = host;
   }
 
@@ -445,12 +448,12 @@ export class LockGateway {
 
 /** Asks the member of this process as one of its clients, for a call of a client that may give up. */
 class SessionClient {
-  private readonly host: MemberHost;
+  private readonly host: ServedMember;
   private readonly token: ByteString | undefined;
   /** Aborted when whoever called is gone. */
   private readonly signal: AbortSignal;
 
-  constructor(host: MemberHost, token: ByteString | undefined, signal: AbortSignal) {
+  constructor(host: ServedMember, token: ByteString | undefined, signal: AbortSignal) {
     this.host = host;
     this.token = token;
     this.signal = signal;

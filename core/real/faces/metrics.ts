@@ -8,7 +8,7 @@ import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom
 import { noNode } from '../../base/ids.ts';
 import { dbPath, walDirectory } from '../../server/boot.ts';
 import { etcdVersion } from '../../version.ts';
-import { type MemberHost, RequestFigures } from '../host/member_host.ts';
+import { type ServedMember, RequestFigures } from '../host/member_host.ts';
 import { codeNames, type MessageBytes, methodName, type ServedMethod, serviceName } from './grpc_method.ts';
 import type { HttpPart } from './reply.ts';
 
@@ -29,7 +29,6 @@ export class MemberMetrics implements HttpPart {
   /** `isExtensive`: also how long calls take (etcd --metrics). */
   constructor(isExtensive: boolean) {
     const { registry } = this;
-    collectDefaultMetrics({ register: registry });
     this.calls = new GrpcFigures(registry, isExtensive);
     this.requests = new RequestFigures(registry);
     const registers = [registry];
@@ -112,7 +111,7 @@ export class MemberMetrics implements HttpPart {
 /** What is looked up in the member when somebody asks. */
 export function addHostFigures(
   metrics: MemberMetrics,
-  host: MemberHost,
+  host: ServedMember,
   monitor: { readonly changes: number },
 ): void {
   metrics.counter(
@@ -121,11 +120,10 @@ export function addHostFigures(
     () => monitor.changes,
   );
   addServer(metrics, host);
-  addProcess(metrics);
   addStore(metrics, host);
 }
 
-function addServer(metrics: MemberMetrics, host: MemberHost): void {
+function addServer(metrics: MemberMetrics, host: ServedMember): void {
   const { member, config } = host;
   const add = (name: string, help: string, value: () => number): void =>
     metrics.gauge(`etcd_server_${name}`, help, value);
@@ -147,11 +145,11 @@ function addServer(metrics: MemberMetrics, host: MemberHost): void {
   );
 }
 
-function addStore(metrics: MemberMetrics, host: MemberHost): void {
+function addStore(metrics: MemberMetrics, host: ServedMember): void {
   const add = (
     name: string,
     help: string,
-    value: (state: NonNullable<MemberHost['state']>) => number,
+    value: (state: NonNullable<ServedMember['state']>) => number,
   ): void => metrics.gauge(`etcd_${name}`, help, () => (host.state === null ? 0 : value(host.state)));
   add('mvcc_db_total_size_in_bytes', 'Size of the database.', ({ backend }) => backend.sizeBytes);
   add(
@@ -176,8 +174,8 @@ function addStore(metrics: MemberMetrics, host: MemberHost): void {
 }
 
 /** The process's own, under the names that etcd has for them. */
-function addProcess(metrics: MemberMetrics): void {
-  const { registry } = metrics;
+export function addProcessFigures({ registry }: MemberMetrics): void {
+  collectDefaultMetrics({ register: registry });
   const copy = (name: string, help: string, of: string): void => {
     const source = registry.getSingleMetric(of);
     if (source === undefined) return;

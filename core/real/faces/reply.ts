@@ -1,11 +1,13 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type ErrorResponse, grpcCodes } from '../../api/errors.ts';
 import { errorToJson, httpStatusOf } from '../../api/json.ts';
+import type { ByteString } from '../../base/bytes.ts';
+import { bodiesBytesMax } from '../../limits.ts';
 
 /** One family of paths, such as the JSON gateway. */
 export interface HttpPart {
-  /** False: not one of its paths. */
-  handle(request: IncomingMessage, response: ServerResponse, path: string): boolean;
+  /** `path` is decoded and clean. False: not one of its paths. */
+  handle(request: IncomingMessage, response: ServerResponse, path: ByteString): boolean;
 }
 
 /** Bodies above this are refused before they are whole: the largest request in base64, and some. */
@@ -30,24 +32,58 @@ export function notFound(response: ServerResponse): void {
   answerText(response, 404, '404 page not found\n');
 }
 
-/** The whole body as text; null if it is too large, which is answered then, or the client is gone. */
-export function readBody(request: IncomingMessage, response: ServerResponse): Promise<string | null> {
-  return new Promise((resolve) => {
+/** The bytes that `%` and two digits stand for, and all others as they are. Null: a `%` without two digits. */
+export function percentDecoded(text: string): ByteString | null {
+  if (/%(?![0-9a-fA-F]{2})/.test(text)) return null;
+  const byteOf = (escape: string): string => String.fromCharCode(Number.parseInt(escape.slice(1), 16));
+  return text.replace(/%../g, byteOf) as ByteString;
+}
+
+/** Bodies of requests that are not whole. Slow senders hold no more than `bodiesBytesMax` together, and stand in nobody's way who has others. */
+export class Bodies {
+  private heldBytes = 0;
+
+  /** Gathers one. `done` hears once: the bytes, or null if they are too many or the sender is gone; `refuseLarge` answers the former. */
+  gather(
+    request: IncomingMessage,
+    bytesMax: number,
+    refuseLarge: () => void,
+    done: (body: Buffer | null) => void,
+  ): void {
     const pieces: Buffer[] = [];
     let size = 0;
+    let isOver = false;
+    const end = (body: Buffer | null): void => {
+      if (isOver) return;
+      isOver = true;
+      this.heldBytes -= size;
+      pieces.length = 0;
+      done(body);
+    };
     request.on('data', (piece: Buffer) => {
+      if (isOver) return;
       size += piece.length;
-      if (size <= bodyBytesMax) pieces.push(piece);
-      else if (size - piece.length <= bodyBytesMax) {
-        response.setHeader('Connection', 'close');
-        answerText(response, 413, 'Request Entity Too Large\n');
-        resolve(null);
-      }
+      this.heldBytes += piece.length;
+      pieces.push(piece);
+      if (size <= bytesMax && this.heldBytes <= bodiesBytesMax) return;
+      refuseLarge();
+      end(null);
     });
-    request.on('end', () => resolve(size > bodyBytesMax ? null : Buffer.concat(pieces).toString('utf8')));
-    request.on('error', () => resolve(null));
-    request.on('close', () => resolve(null));
-  });
+    request.on('end', () => end(Buffer.concat(pieces)));
+    request.on('error', () => end(null));
+    request.on('close', () => end(null));
+  }
+}
+
+const clientBodies = new Bodies();
+
+/** The whole body; null if it is too large, which is answered then, or the client is gone. */
+export function readBody(request: IncomingMessage, response: ServerResponse): Promise<Buffer | null> {
+  const refuseLarge = (): void => {
+    response.setHeader('Connection', 'close');
+    answerText(response, 413, 'Request Entity Too Large\n');
+  };
+  return new Promise((resolve) => clientBodies.gather(request, bodyBytesMax, refuseLarge, resolve));
 }
 
 /** The head of a stream of answers, one a line. */

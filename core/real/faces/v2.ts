@@ -3,12 +3,11 @@
  * through the log. Its own users and roles are not served.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { posix } from 'node:path';
 import { type ErrorResponse, errors } from '../../api/errors.ts';
 import type { ClientRequest } from '../../api/rpcs.ts';
-import { type ByteString, fromText, toBytes, toText } from '../../base/bytes.ts';
+import { type ByteString, emptyByteString, fromText, toBytes, toText } from '../../base/bytes.ts';
 import { noNode } from '../../base/ids.ts';
-import { nsPerSecond } from '../../limits.ts';
+import { formFieldsMax, nsPerSecond } from '../../limits.ts';
 import type { ClusterMember } from '../../server/state.ts';
 import {
   errorJson,
@@ -22,26 +21,28 @@ import {
 import { formatTime } from '../../store/v2/json.ts';
 import { makeV2Request, readV2, type V2Request } from '../../store/v2/request.ts';
 import { keysNamespace } from '../../store/v2/store.ts';
+import { cleanPath, rootPath } from '../../store/v2/tree.ts';
 import type { V2Watcher } from '../../store/v2/watchers.ts';
 import { reasonOf } from '../config/errors.ts';
-import type { MemberHost } from '../host/member_host.ts';
-import { answerJson, answerText, type HttpPart, readBody } from './reply.ts';
+import type { ServedMember } from '../host/member_host.ts';
+import { answerJson, answerText, type HttpPart, percentDecoded, readBody } from './reply.ts';
 
 export class V2Face implements HttpPart {
-  private readonly host: MemberHost;
+  private readonly host: ServedMember;
   private readonly keys: V2Keys;
   private readonly members: V2Members;
   private readonly stats: V2Stats;
 
-  constructor(host: MemberHost) {
+  constructor(host: ServedMember) {
     this.host = host;
     this.keys = new V2Keys(host);
     this.members = new V2Members(host);
     this.stats = new V2Stats(host);
   }
 
-  handle(request: IncomingMessage, response: ServerResponse, path: string): boolean {
-    const [, family, rest = ''] = /^\/v2\/(keys|members|stats|machines)(\/.*)?$/s.exec(path) ?? [];
+  handle(request: IncomingMessage, response: ServerResponse, path: ByteString): boolean {
+    const [, family, rest = emptyByteString] = (/^\/v2\/(keys|members|stats|machines)(\/.*)?$/s.exec(path) ??
+      []) as ByteString[];
     if (family === undefined) return false;
     if (family === 'stats') return this.serveStats(request, response, rest);
     if (family === 'machines') {
@@ -49,10 +50,9 @@ export class V2Face implements HttpPart {
       answerText(response, 200, urls.join(', '));
       return true;
     }
-    const decoded = decodeURIComponent(rest);
     response.setHeader('X-Etcd-Cluster-Id', this.host.config.clusterId.toString(16));
-    if (family === 'keys') void this.keys.serve(request, response, decoded);
-    else void this.members.serve(request, response, decoded);
+    if (family === 'keys') void this.keys.serve(request, response, rest);
+    else void this.members.serve(request, response, rest);
     return true;
   }
 
@@ -70,14 +70,14 @@ const prefix = fromText(keysNamespace);
 
 /** /v2/keys: reads and watches from this member's store, writes and quorum reads through the log. */
 class V2Keys {
-  private readonly host: MemberHost;
+  private readonly host: ServedMember;
 
-  constructor(host: MemberHost) {
+  constructor(host: ServedMember) {
     this.host = host;
   }
 
-  /** `path` is what follows /v2/keys, decoded. */
-  async serve(request: IncomingMessage, response: ServerResponse, path: string): Promise<void> {
+  /** `path` is what follows /v2/keys. */
+  async serve(request: IncomingMessage, response: ServerResponse, path: ByteString): Promise<void> {
     const method = request.method ?? '';
     if (!(keyMethods as readonly string[]).includes(method)) {
       methodNotAllowed(response, keyMethods);
@@ -85,10 +85,17 @@ class V2Keys {
     }
     const body = await readBody(request, response);
     if (body === null) return;
-    const isForm = (request.headers['content-type'] ?? '').startsWith('application/x-www-form-urlencoded');
+    const type = request.headers['content-type'] ?? '';
+    const isForm = type.startsWith('application/x-www-form-urlencoded') && method.startsWith('P');
     const [, query = ''] = (request.url ?? '').split(/\?(.*)/s, 2);
     try {
-      const call = parseV2Request(method, path, query, isForm ? body : '', this.host.clock.wallNs());
+      const call = parseV2Request(
+        method,
+        path,
+        query,
+        isForm ? body.toString('latin1') : '',
+        this.host.clock.wallNs(),
+      );
       await this.answer(call, method, response);
     } catch (error) {
       if (!(error instanceof V2Error)) throw error;
@@ -184,21 +191,30 @@ interface V2Call {
 const int64Max = 2n ** 63n - 1n;
 const uint64Max = 2n ** 64n - 1n;
 
-/** Query and form: of a name that stands several times, the body's comes first, as in Go. */
+/** Query and form, byte for byte: of a name that stands several times, the body's comes first, as in Go. */
 class Form {
-  private readonly sources: readonly URLSearchParams[];
+  private readonly values = new Map<string, ByteString>();
 
   constructor(query: string, body: string) {
-    for (const text of [body, query]) {
-      const escape = /%(?![0-9a-fA-F]{2}).{0,2}/.exec(text);
-      if (escape !== null) throw wrong(V2Code.invalidForm, `invalid URL escape "${escape[0]}"`);
-    }
-    this.sources = [new URLSearchParams(body), new URLSearchParams(query)];
+    for (const text of [body, query]) this.read(text);
   }
 
-  text(name: string): string | null {
-    for (const source of this.sources) if (source.has(name)) return source.get(name);
-    return null;
+  private read(text: string): void {
+    const escape = /%(?![0-9a-fA-F]{2}).{0,2}/s.exec(text);
+    if (escape !== null) throw wrong(V2Code.invalidForm, `invalid URL escape "${escape[0]}"`);
+    if (text.includes(';')) throw wrong(V2Code.invalidForm, 'invalid semicolon separator in query');
+    const fields = text.split('&', formFieldsMax + 1);
+    if (fields.length > formFieldsMax) throw wrong(V2Code.invalidForm, `more than ${formFieldsMax} fields`);
+    for (const field of fields) {
+      const [name = '', value = ''] = field
+        .split(/=(.*)/s, 2)
+        .map((part) => percentDecoded(part.replaceAll('+', ' ')) ?? emptyByteString);
+      if (!this.values.has(name)) this.values.set(name, value as ByteString);
+    }
+  }
+
+  text(name: string): ByteString | null {
+    return this.values.get(name) ?? null;
   }
 
   boolean(name: string, quoted = `"${name}"`): boolean | null {
@@ -213,7 +229,9 @@ class Form {
   count(name: string, code: V2Code): bigint {
     const text = this.text(name);
     if (text === null) return 0n;
-    const value = /^\d+$/.test(text) ? BigInt(text) : -1n;
+    // A long text is no number of 64 bits, and BigInt takes a time that grows with its square.
+    const digits = text.replace(/^0+(?=\d)/, '');
+    const value = /^\d{1,20}$/.test(digits) ? BigInt(digits) : -1n;
     if (value >= 0n && value <= uint64Max) return value;
     throw wrong(code, `invalid value for "${name}"`);
   }
@@ -224,7 +242,13 @@ function wrong(code: V2Code, reason: string): V2Error {
 }
 
 /** Throws V2Error, in etcd's order of checks. `path` is what follows /v2/keys, decoded. */
-function parseV2Request(method: string, path: string, query: string, body: string, wallNs: bigint): V2Call {
+function parseV2Request(
+  method: string,
+  path: ByteString,
+  query: string,
+  body: string,
+  wallNs: bigint,
+): V2Call {
   const form = new Form(query, body);
   const prevIndex = form.count('prevIndex', V2Code.indexNotNumber);
   const since = form.count('waitIndex', V2Code.indexNotNumber);
@@ -240,7 +264,7 @@ function parseV2Request(method: string, path: string, query: string, body: strin
   const ttl = hasTtl ? form.count('ttl', V2Code.ttlNotNumber) : null;
   const prevExist = form.boolean('prevExist', 'prevExist');
   const refresh = form.boolean('refresh', 'refresh');
-  const value = form.text('value') ?? '';
+  const value = form.text('value') ?? emptyByteString;
   if (refresh === true && value !== '') {
     throw wrong(V2Code.refreshValue, 'A value was provided on a refresh');
   }
@@ -248,8 +272,8 @@ function parseV2Request(method: string, path: string, query: string, body: strin
   const request = makeV2Request({
     method: fromText(method),
     path: storePath(path),
-    val: fromText(value),
-    prevValue: fromText(prevValue ?? ''),
+    val: value,
+    prevValue: prevValue ?? emptyByteString,
     expiration: ttl === null ? 0n : expiryOf(ttl, wallNs),
     prevIndex,
     since,
@@ -270,18 +294,19 @@ function expiryOf(ttlSeconds: bigint, wallNs: bigint): bigint {
   return at > int64Max ? int64Max : at;
 }
 
-/** Keys lie below /1 in the store. */
-function storePath(path: string): ByteString {
-  return fromText(posix.join(keysNamespace, path).replace(/(.)\/$/, '$1'));
+/** Keys lie below /1 in the store. No path leads out of there: a clean one begins at its own root, which has nothing above it. */
+function storePath(path: ByteString): ByteString {
+  const clean = cleanPath(path);
+  return (clean === rootPath ? keysNamespace : keysNamespace + clean) as ByteString;
 }
 
 const memberMethods = ['GET', 'POST', 'DELETE', 'PUT'] as const;
 
 /** /v2/members: the membership as the v2 API shows and changes it. */
 class V2Members {
-  private readonly host: MemberHost;
+  private readonly host: ServedMember;
 
-  constructor(host: MemberHost) {
+  constructor(host: ServedMember) {
     this.host = host;
   }
 
@@ -383,7 +408,7 @@ async function peerUrlsIn(
   const body = await readBody(request, response);
   if (body === null) return null;
   try {
-    const { peerURLs } = JSON.parse(body) as { readonly peerURLs?: unknown };
+    const { peerURLs } = JSON.parse(body.toString()) as { readonly peerURLs?: unknown };
     if (Array.isArray(peerURLs) && peerURLs.length > 0 && peerURLs.every((url) => typeof url === 'string')) {
       return peerURLs;
     }
@@ -412,10 +437,10 @@ const stateNames = {
 
 /** /v2/stats: what this member tells of itself, of its followers and of the v2 store. */
 class V2Stats {
-  private readonly host: MemberHost;
+  private readonly host: ServedMember;
   private readonly startedNs: bigint;
 
-  constructor(host: MemberHost) {
+  constructor(host: ServedMember) {
     this.host = host;
     this.startedNs = host.clock.wallNs();
   }
@@ -464,7 +489,7 @@ function answerObject(response: ServerResponse, value: object): void {
 
 /** A JSON document in UTF-8, with the line end that Go's encoder writes. */
 function answerV2(response: ServerResponse, status: number, json: ByteString): void {
-  const body = Buffer.from(toBytes(`${json}\n` as ByteString));
+  const body = Buffer.from(`${json}\n`, 'latin1');
   response.writeHead(status, { 'Content-Type': 'application/json', 'Content-Length': body.length });
   response.end(body);
 }

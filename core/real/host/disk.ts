@@ -31,7 +31,14 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { compareStrings } from '../../base/bytes.ts';
-import { type Disk, DiskError, type DiskErrorCode, type Token } from '../../ports.ts';
+import {
+  bytesOf,
+  type BytesOnDemand,
+  type Disk,
+  DiskError,
+  type DiskErrorCode,
+  type Token,
+} from '../../ports.ts';
 
 /** Only the member's user may look at its data (etcd: 0700 and 0600). */
 const directoryMode = 0o700;
@@ -65,8 +72,8 @@ export class DirectoryDisk implements Disk {
     this.onDisk = onDisk;
   }
 
-  write(path: string, offsetBytes: number, bytes: Uint8Array): void {
-    this.open(path, constants.O_RDWR | constants.O_CREAT)?.write(offsetBytes, bytes);
+  write(path: string, offsetBytes: number, written: Uint8Array | BytesOnDemand): void {
+    this.open(path, constants.O_RDWR | constants.O_CREAT)?.write(offsetBytes, bytesOf(written));
   }
 
   truncate(path: string, sizeBytes: number): void {

@@ -11,13 +11,14 @@ import { join } from 'node:path';
 import { Counter, Histogram, type Registry } from 'prom-client';
 import { errors } from '../../api/errors.ts';
 import { isRaftRequest } from '../../api/raft_request.ts';
-import type { ClientRequest, ClientResponse } from '../../api/rpcs.ts';
+import { type ClientRequest, type ClientResponse, snapshotRpc } from '../../api/rpcs.ts';
 import type { WatchRequest } from '../../api/watch.ts';
 import type { ByteString } from '../../base/bytes.ts';
 import { requestId } from '../../base/ids.ts';
-import type { DiskErrorCode, Log, Random, StreamId } from '../../ports.ts';
-import type { SnapMessage } from '../../raft/message.ts';
-import { refusal } from '../../server/apply.ts';
+import type { Clock, DiskErrorCode, Log, Random, StreamId } from '../../ports.ts';
+import { type Message, messageTypeName, type SnapMessage } from '../../raft/message.ts';
+import { ApplyError } from '../../server/apply.ts';
+import { checkRight } from '../../server/apply_auth.ts';
 import { dbPath } from '../../server/boot.ts';
 import type { MemberConfig } from '../../server/config.ts';
 import { Member } from '../../server/member.ts';
@@ -27,14 +28,16 @@ import type { MemberState } from '../../server/state.ts';
 import type { TokenProvider } from '../../store/auth/tokens.ts';
 import type { V2Request } from '../../store/v2/request.ts';
 import { RequestFailure } from '../config/errors.ts';
+import { noteUnapplied } from '../config/member_config.ts';
 import type { Passwords } from '../security/passwords.ts';
+import { asMember, FewLines, placedReason, toStranger } from '../security/strangers.ts';
 import { Backup } from './backup.ts';
 import { DirectoryDisk } from './disk.ts';
 import { NodeNetwork, type PeerTransport, type SnapshotReceipt, type WatchSink } from './network.ts';
 import { clockOffsetNs, RealClock } from './ports.ts';
 
 /** Answers of a watch stream that may wait in its connection. */
-const watchWindowAnswers = 32;
+export const watchWindowAnswers = 32;
 /** No question has it. */
 const noToken = -1;
 
@@ -66,6 +69,24 @@ interface OpenedWatch {
   close(): void;
 }
 
+/** A member as its faces see it: on a real machine, or in a simulation. */
+export interface ServedMember extends Pick<
+  MemberHost,
+  | 'member'
+  | 'config'
+  | 'state'
+  | 'figures'
+  | 'requestsWaiting'
+  | 'streamsOpen'
+  | 'call'
+  | 'request'
+  | 'requestV2'
+  | 'openWatch'
+> {
+  readonly clock: Clock;
+  backup(token: ByteString | undefined): Promise<Pick<Backup, 'sizeBytes' | 'read' | 'close'>>;
+}
+
 export class MemberHost {
   readonly clock: RealClock;
   readonly member: Member;
@@ -76,6 +97,7 @@ export class MemberHost {
   private readonly network: NodeNetwork;
   private readonly disk: DirectoryDisk;
   private readonly timed: MarkedSyncs<BegunSync>;
+  private readonly doubts: FewLines;
   private lastRequest = 0;
   private lastStream = 0;
   private ended = false;
@@ -93,6 +115,7 @@ export class MemberHost {
     const { clock, network, timed: disk } = this;
     const { random, log, passwords: hasher } = parts;
     const ports = { clock, network, disk, random, log };
+    this.doubts = new FewLines(log);
     this.observer = new MemberLog(log, () => parts.peers.onMembers?.());
     this.member = new Member(config, ports, this.observer, { tokens: parts.tokens(clock), hasher });
   }
@@ -101,14 +124,19 @@ export class MemberHost {
   private put(input: () => void): void {
     this.inputs.put(() => {
       if (this.ended) return;
-      input();
+      try {
+        asMember(input);
+      } catch (error) {
+        this.fail(error);
+      }
+      if (this.ended) return;
       if (this.member.failed) this.end();
       else if (this.member.stopped) this.settle();
     });
   }
 
   private onDisk(token: number, error: DiskErrorCode | null): void {
-    const sync = this.timed.completed();
+    const sync = this.timed.completed(token);
     if (sync !== undefined) this.parts.onSync(sync.path, (performance.now() - sync.atMs) / 1000);
     this.put(() => this.member.onDisk(token, error));
   }
@@ -118,7 +146,7 @@ export class MemberHost {
     const { peers } = this.parts;
     this.put(() => this.member.start());
     await peers.start({
-      onMessage: (message) => this.put(() => this.member.onMessage(message)),
+      onMessage: (message) => this.put(() => this.hear(message)),
       receiveSnapshot: (message) => this.receiveSnapshot(message),
       onSnapshotSent: (to, delivered) => this.put(() => this.member.onSnapshotSent(to, delivered)),
       onPeerCall: (id, from, call) => this.put(() => this.member.onPeerCall(id, from, call)),
@@ -129,15 +157,31 @@ export class MemberHost {
     });
   }
 
+  private hear(message: Message): void {
+    const untruth = this.member.untruthOf(message);
+    if (untruth === null) this.member.onMessage(message);
+    else
+      this.doubts.line(
+        'warning',
+        `raft: refused a ${messageTypeName(message.type)} that can't be true: ${untruth}`,
+      );
+  }
+
   /** The pieces go to the disk at once: they are no inputs of the member. */
   private receiveSnapshot(message: SnapMessage): SnapshotReceipt | null {
-    const receipt = this.ended ? null : this.member.receiveSnapshot(message);
+    const untruth = this.member.untruthOf(message);
+    if (untruth !== null)
+      this.doubts.line('warning', `raft: refused a snapshot that can't be true: ${untruth}`);
+    const receipt = this.ended || untruth !== null ? null : this.member.receiveSnapshot(message);
     if (receipt === null) return null;
     return {
       write: (bytes) => {
         if (!this.ended) receipt.write(bytes);
       },
-      finish: (told) => this.put(() => this.member.onSnapshotReceived(message, receipt, told)),
+      finish: (told) => {
+        const answer = toStranger(told);
+        this.put(() => this.member.onSnapshotReceived(message, receipt, answer));
+      },
       abort: () => {
         if (!this.ended) receipt.abort();
       },
@@ -211,9 +255,10 @@ export class MemberHost {
     }
     const id = requestId(++this.lastRequest);
     const count = this.parts.figures.begin(request);
+    const told = toStranger(answer);
     this.network.requests.set(id, (response) => {
       count(response);
-      answer(response);
+      told(response);
     });
     this.put(() => this.member.onRequest(id, request, token));
   }
@@ -234,7 +279,10 @@ export class MemberHost {
   openWatch(sink: WatchSink, token: ByteString | undefined): OpenedWatch {
     const stream: StreamId = ++this.lastStream;
     const { network, member } = this;
-    network.streams.set(stream, sink);
+    network.streams.set(stream, {
+      onAnswer: toStranger((response) => sink.onAnswer(response)),
+      onClosed: toStranger((reason) => sink.onClosed(reason)),
+    });
     this.put(() => member.onWatchOpen(stream, watchWindowAnswers, token));
     if (this.ended) network.closeWatch(stream, errors.stopped.message);
     return {
@@ -249,12 +297,7 @@ export class MemberHost {
 
   /** A database file of the state as it is now. Rejects with RequestFailure if the owner of this token may not have it. */
   async backup(token: ByteString | undefined): Promise<Backup> {
-    const refused = await this.turn((state) => {
-      const info = state.auth.authInfo(token, this.clock.nowNs());
-      if (info.kind === 'refused') return errors[info.error];
-      return refusal(state, info.value, { kind: 'defragment', defragment: {} });
-    });
-    if (refused !== null) throw new RequestFailure(refused);
+    await this.turn((state) => allowBackup(state, token, this.clock));
     return Backup.open({
       path: join(this.parts.directory, dbPath),
       turn: (work) => this.turn(({ backend }) => work(backend)),
@@ -287,6 +330,17 @@ export class MemberHost {
     });
   }
 
+  /** An error of the member's own that nothing in it has caught. */
+  fail(error: unknown): void {
+    if (this.ended) return;
+    if (error instanceof ApplyError) {
+      noteUnapplied(this.parts.directory, error.index);
+      const way = `to start past it: --skip-entry=${error.index} (docs/SERVE.md)`;
+      this.observer.onFailed(`${error.message}; ${way}`);
+    } else this.observer.onFailed(`the member can't go on after an error of its own: ${placedReason(error)}`);
+    this.end();
+  }
+
   private settle(): void {
     this.ended = true;
     this.close();
@@ -316,6 +370,13 @@ export class MemberHost {
       }),
     );
   }
+}
+
+/** Throws RequestFailure if the owner of this token may not have a backup. */
+export function allowBackup({ auth }: MemberState, token: ByteString | undefined, clock: Clock): void {
+  const info = auth.authInfo(token, clock.nowNs());
+  const denied = info.kind === 'refused' ? info.error : checkRight(auth, info.value, snapshotRpc.needs);
+  if (denied !== null) throw new RequestFailure(errors[denied]);
 }
 
 /** The longest that inputs are handled without letting anything else in: a tenth of a tick. */

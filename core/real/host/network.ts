@@ -7,7 +7,7 @@ import type { WatchResponse } from '../../api/watch.ts';
 import type { NodeId, RequestId } from '../../base/ids.ts';
 import type { StreamId, Token } from '../../ports.ts';
 import type { Message, SnapMessage } from '../../raft/message.ts';
-import type { EtcdNetwork, PeerAnswer, PeerCall, V2Answer } from '../../server/ports.ts';
+import type { EtcdNetwork, MemberProgram, PeerAnswer, PeerCall, V2Answer } from '../../server/ports.ts';
 import type { Membership } from '../../server/state.ts';
 
 /** A snapshot's database on its way to the disk. */
@@ -49,6 +49,8 @@ export interface PeerTransport {
   answerPeer(call: RequestId, answer: PeerAnswer): void;
   /** The membership is another one. */
   onMembers?(): void;
+  /** As of `EtcdNetwork`. */
+  programOf?(member: NodeId): MemberProgram;
   /** Nothing is told any more. */
   stop(): Promise<void>;
 }
@@ -115,6 +117,10 @@ export class NodeNetwork implements EtcdNetwork {
 
   answerPeer(call: RequestId, answer: PeerAnswer): void {
     this.peers.answerPeer(call, answer);
+  }
+
+  programOf(member: NodeId): MemberProgram {
+    return this.peers.programOf?.(member) ?? 'detcd';
   }
 
   respond(request: RequestId, response: ClientResponse): void {

@@ -108,12 +108,15 @@ export class LineLog implements Log {
   }
 
   private withForeignIds(text: string): string {
-    let shown = text;
-    for (const { local, foreign } of this.options.ids.entries()) {
-      // In hexadecimal where raft names a member, in decimal where it lists them.
-      shown = shown.replaceAll(local.toString(16), foreign.toString(16));
-      shown = shown.replaceAll(String(local), String(foreign));
-    }
-    return shown;
+    const entries = this.options.ids.entries();
+    if (entries.length === 0) return text;
+    // In hexadecimal where raft names a member, in decimal where it lists them.
+    const names = new Map(
+      entries.flatMap(({ local, foreign }) => [
+        [local.toString(16), foreign.toString(16)],
+        [String(local), String(foreign)],
+      ]),
+    );
+    return text.replace(/[0-9a-f]{14,16}/g, (number) => names.get(number) ?? number);
   }
 }

@@ -12,8 +12,9 @@ import { ProtobufError, ProtobufReader, ProtobufWriter } from '../../base/protob
 import type { PeerAnswer, PeerCall } from '../../server/ports.ts';
 import { type ClusterMember, memberJson } from '../../server/state.ts';
 import type { KnownMember } from '../config/member_config.ts';
-import { answerJson, answerText } from '../faces/reply.ts';
+import { answerJson, answerText, Bodies } from '../faces/reply.ts';
 import type { PeerHandler } from '../host/network.ts';
+import { toStranger } from '../security/strangers.ts';
 import { headersOf, type Identity, type PeerDialer, type PeerReply, senderOf } from './dialer.ts';
 import { plainBytes } from './streams.ts';
 
@@ -27,7 +28,7 @@ interface HttpCall {
   readonly body?: Uint8Array | string;
 }
 
-function httpCallOf(call: PeerCall, { ids }: Identity): HttpCall {
+function httpCallOf(call: PeerCall): HttpCall {
   switch (call.kind) {
     case 'lease_keep_alive':
       return { method: 'POST', path: '/leases', type: 'application/protobuf', body: encodeLeaseCall(call) };
@@ -37,7 +38,7 @@ function httpCallOf(call: PeerCall, { ids }: Identity): HttpCall {
     }
     case 'member_promote':
       // In decimal, as nothing else is.
-      return { method: 'POST', path: `/members/promote/${ids.foreign(call.member)}` };
+      return { method: 'POST', path: `/members/promote/${call.ID}` };
     case 'version':
       return { method: 'GET', path: '/version' };
     case 'hash_kv': {
@@ -54,7 +55,7 @@ export async function callPeer(
   identity: Identity,
   call: PeerCall,
 ): Promise<PeerAnswer | null> {
-  const { method, path, type, body } = httpCallOf(call, identity);
+  const { method, path, type, body } = httpCallOf(call);
   const headers = { ...headersOf(identity), ...(type === undefined ? {} : { 'Content-Type': type }) };
   const content = body === undefined ? {} : { body };
   const reply = await dialer.request(url, { method, path, headers, ...content, timeoutMs: callMsMax });
@@ -102,8 +103,8 @@ function promotionAnswer(status: number, text: string): PeerAnswer {
 const bodyBytesMax = 1024 * 1024;
 
 interface OpenCall {
-  readonly call: PeerCall;
   readonly response: ServerResponse;
+  readonly answer: (answer: PeerAnswer) => void;
 }
 
 /** Such questions of other members, on their way to this one and back. */
@@ -126,10 +127,7 @@ export class IncomingCalls {
     else if (path === '/members/hashkv') this.onHash(request, response);
     else if (promoted !== undefined && BigInt(promoted) < 2n ** 64n) {
       if (request.method !== 'POST') methodNotAllowed(response, 'POST');
-      else {
-        const member = this.identity.ids.local(BigInt(promoted));
-        this.forward({ kind: 'member_promote', member }, request, response);
-      }
+      else this.forward({ kind: 'member_promote', ID: BigInt(promoted) }, request, response);
     } else return false;
     return true;
   }
@@ -163,16 +161,18 @@ export class IncomingCalls {
     const handler = this.handler();
     if (handler === null) return answerText(response, 503, 'not ready\n');
     const id = requestId(++this.last);
-    this.open.set(id, { call, response });
+    this.open.set(id, { response, answer: toStranger((answer) => this.respond(call, response, answer)) });
     response.on('close', () => this.open.delete(id));
-    handler.onPeerCall(id, senderOf(request.headers, this.identity.ids) ?? noNode, call);
+    handler.onPeerCall(id, this.identity.ids.find(senderOf(request.headers) ?? 0n) ?? noNode, call);
   }
 
   answer(id: RequestId, answer: PeerAnswer): void {
     const open = this.open.get(id);
     this.open.delete(id);
-    if (open === undefined) return;
-    const { call, response } = open;
+    open?.answer(answer);
+  }
+
+  private respond(call: PeerCall, response: ServerResponse, answer: PeerAnswer): void {
     if (answer.kind === 'removed') answerText(response, 410, 'the member has been permanently removed\n');
     else if (answer.kind === 'lease_keep_alive' && call.kind === answer.kind) {
       if (answer.ttl === 0) answerText(response, 404, 'lease not found\n');
@@ -315,7 +315,7 @@ export function parseMemberList(text: string): readonly ListedMember[] | null {
   let value: unknown;
   try {
     // Ids have 64 bits, which JSON.parse would round. Inside of texts the quotes are escaped.
-    value = JSON.parse(text.replace(/"id"\s*:\s*(\d+)/g, '"id":"$1"'));
+    value = JSON.parse(text.replace(/"id"\s*:\s*(\d{1,20})(?!\d)/g, '"id":"$1"'));
   } catch {
     return null;
   }
@@ -353,6 +353,8 @@ function promotedOf(members: readonly ListedMember[]): MemberPromoteResponse {
   };
 }
 
+const peerBodies = new Bodies();
+
 /** Calls back with the whole body, unless it is too large or breaks off, which is answered with 400 and the text. */
 export function readBytes(
   request: IncomingMessage,
@@ -361,20 +363,11 @@ export function readBytes(
   failure: string,
   take: (bytes: Uint8Array) => void,
 ): void {
-  const pieces: Buffer[] = [];
-  let size = 0;
-  request.on('data', (piece: Buffer) => {
-    size += piece.length;
-    if (size <= bytesMax) pieces.push(piece);
-    else {
-      response.setHeader('Connection', 'close');
-      answerText(response, 400, `${failure}\n`);
-      request.removeAllListeners('data');
-      request.resume();
-    }
-  });
-  request.on('error', () => undefined);
-  request.on('end', () => {
-    if (size <= bytesMax) take(plainBytes(Buffer.concat(pieces)));
+  const refuse = (): void => {
+    response.setHeader('Connection', 'close');
+    answerText(response, 400, `${failure}\n`);
+  };
+  peerBodies.gather(request, bytesMax, refuse, (body) => {
+    if (body !== null) take(plainBytes(body));
   });
 }

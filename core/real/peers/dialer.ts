@@ -10,6 +10,7 @@ import {
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
 import type { ConnectionOptions } from 'node:tls';
 import type { NodeId, NodeIdTable } from '../../base/ids.ts';
+import type { MemberProgram } from '../../server/ports.ts';
 import { etcdVersion, minClusterVersion } from '../../version.ts';
 
 /** Who a member is towards the others. */
@@ -28,6 +29,14 @@ const clusterIdMismatch = 'cluster ID mismatch';
 /** Ids in headers, paths and lines: lower-case hex without padding. */
 export function hexOf(id: NodeId, ids: NodeIdTable): string {
   return ids.foreign(id).toString(16);
+}
+
+/** In what a detcd answers to /raft; a real etcd has no such header. */
+export const programHeader = 'X-Server-Program';
+
+/** Which program has answered a member that asked for a stream. */
+export function programIn(answer: IncomingHttpHeaders): MemberProgram {
+  return headerText(answer, programHeader) === 'detcd' ? 'detcd' : 'etcd';
 }
 
 /** What etcd's members say of themselves with every request. */
@@ -52,9 +61,9 @@ export function parseHexId(text: string): bigint | null {
 }
 
 /** Who sent the request; null if it does not say. */
-export function senderOf(headers: IncomingHttpHeaders, ids: NodeIdTable): NodeId | null {
+export function senderOf(headers: IncomingHttpHeaders): bigint | null {
   const id = parseHexId(headerText(headers, 'X-Server-From'));
-  return id === null || id === 0n ? null : ids.local(id);
+  return id === 0n ? null : id;
 }
 
 /** Why the sender of these headers can't be talked to, in etcd's words; null if it can. */
@@ -113,19 +122,17 @@ export class PeerDialer {
   }
 
   private begin(url: string, options: RequestOptions): ClientRequest {
-    const { protocol, hostname, port } = new URL(url);
-    // IPv6 addresses come in brackets.
-    const host = hostname.replace(/^\[|\]$/g, '');
-    const where = { ...options, host, port: port === '' ? (protocol === 'https:' ? 443 : 80) : Number(port) };
-    return protocol === 'https:' ? httpsRequest({ ...this.tls, ...where }) : httpRequest(where);
+    const { isSecure, ...address } = addressOf(url);
+    const agent = isSecure ? this.secureAgent : this.plainAgent;
+    const where = { agent, ...options, ...address };
+    return isSecure ? httpsRequest({ ...this.tls, ...where }) : httpRequest(where);
   }
 
   /** Null: no answer, for whatever reason. */
   request(url: string, { method, path, headers, body, timeoutMs }: PeerRequest): Promise<PeerReply | null> {
-    const agent: Agent = url.startsWith('https:') ? this.secureAgent : this.plainAgent;
     const size = body === undefined ? {} : { 'Content-Length': String(Buffer.byteLength(body)) };
     return new Promise((resolve) => {
-      const request = this.begin(url, { method, path, headers: { ...headers, ...size }, agent });
+      const request = this.begin(url, { method, path, headers: { ...headers, ...size } });
       const timer = setTimeout(() => request.destroy(), timeoutMs);
       const end = (reply: PeerReply | null): void => {
         clearTimeout(timer);
@@ -141,6 +148,29 @@ export class PeerDialer {
     this.plainAgent.destroy();
     this.secureAgent.destroy();
   }
+}
+
+type Address = Pick<RequestOptions, 'host' | 'port' | 'lookup'> & { readonly isSecure: boolean };
+
+/** Behind an optional user: the host, in brackets if it has colons, and the port. */
+const urlPattern = /^(\w+):\/\/(?:[^@/?#]*@)?(?:\[([^\]]*)\]|([^:/?#]*)):?(\d*)/;
+const portMax = 65_535;
+
+/**
+ * Where a member's URL leads. Members may be added with any URL that etcd takes, and the class URL takes fewer: none with a zone, as in
+ * http://[fe80::1%25eth0]:2380, nor with a port that can't be. What leads nowhere fails like a member that is down.
+ */
+export function addressOf(url: string): Address {
+  const [, scheme = '', bracketed, name = '', digits = ''] = urlPattern.exec(url.trim()) ?? [];
+  const isSecure = scheme.toLowerCase() === 'https';
+  const host = bracketed?.replace('%25', '%') ?? name;
+  const port = digits === '' ? (isSecure ? 443 : 80) : Number(digits);
+  if (port <= portMax) return { isSecure, host, port };
+  return {
+    isSecure,
+    host: 'nowhere.invalid',
+    lookup: (_host, _options, found) => found(new Error(`${url}: no machine has the port ${digits}`), []),
+  };
 }
 
 /** Null if it breaks off or is too large. */

@@ -20,16 +20,19 @@ import { createServer as createSecureServer } from 'node:https';
 import type { Socket } from 'node:net';
 import type { ConnectionOptions, TlsOptions } from 'node:tls';
 import type { NodeId, RequestId } from '../../base/ids.ts';
+import { peerConnectionsMax } from '../../limits.ts';
 import type { Log, Token } from '../../ports.ts';
 import type { Message } from '../../raft/message.ts';
 import type { MemberConfig } from '../../server/config.ts';
-import type { PeerAnswer, PeerCall } from '../../server/ports.ts';
+import type { MemberProgram, PeerAnswer, PeerCall } from '../../server/ports.ts';
+import type { Membership } from '../../server/state.ts';
 import { etcdVersion } from '../../version.ts';
 import type { JoinedCluster } from '../config/member_config.ts';
 import type { ListenUrl, ServeConfig } from '../config/serve_config.ts';
-import { listenAt } from '../faces/listener.ts';
-import { answerJson, notFound } from '../faces/reply.ts';
+import { listenAt, sharedRoom } from '../faces/listener.ts';
+import { answerJson, answerText, notFound } from '../faces/reply.ts';
 import type { PeerHandler, PeerTransport } from '../host/network.ts';
+import { Strangers } from '../security/strangers.ts';
 import { dialOptions, tlsOptions } from '../security/tls.ts';
 import { callPeer, IncomingCalls, memberListJson, methodNotAllowed } from './calls.ts';
 import { type Identity, PeerDialer } from './dialer.ts';
@@ -58,6 +61,7 @@ export class RaftHttp implements PeerTransport {
   private readonly raft: RaftRequests;
   private readonly calls: IncomingCalls;
   private readonly peers = new Map<NodeId, RemotePeer>();
+  /** Who is not among the members that this one's log tells of, and sends messages all the same; the last one heard is the last. */
   private readonly remotes: Map<NodeId, readonly string[]>;
   private handler: PeerHandler | null = null;
   private timer: NodeJS.Timeout | null = null;
@@ -79,7 +83,9 @@ export class RaftHttp implements PeerTransport {
         return peer !== undefined;
       },
     });
-    this.face = new PeerFace((request, response) => this.handle(request, response), parts.serverTls);
+    const handle = (request: IncomingMessage, response: ServerResponse): void =>
+      this.handle(request, response);
+    this.face = new PeerFace(handle, parts.serverTls, new Strangers(parts.log));
   }
 
   /** Holds the addresses; who comes before `start` is asked to come again. Throws ConfigError. */
@@ -101,20 +107,32 @@ export class RaftHttp implements PeerTransport {
   onMembers(): void {
     const membership = this.handler?.membership() ?? null;
     if (this.handler === null || membership === null) return;
+    this.forgetRemotes(membership);
     const wanted = new Map(this.remotes);
     for (const { id, peerUrls } of membership.list()) wanted.set(id, peerUrls);
     wanted.delete(this.parts.identity.id);
     for (const [id, urls] of wanted) {
       const known = this.peers.get(id);
-      if (membership.isRemoved(id)) continue;
       if (known === undefined) this.add(id, urls, this.handler);
       else known.urls.update(urls);
     }
     for (const [id, peer] of this.peers) {
-      if (wanted.has(id) && !membership.isRemoved(id)) continue;
+      if (wanted.has(id)) continue;
       this.peers.delete(id);
       peer.stop();
     }
+  }
+
+  /**
+   * Of members, and of those that were, the log tells all there is to know. Of the rest only so many are kept as there are members, those that
+   * were heard last: a leader is heard all the time, whoever else claims to be one.
+   */
+  private forgetRemotes(membership: Membership): void {
+    const { remotes } = this;
+    for (const id of remotes.keys())
+      if (membership.get(id) !== undefined || membership.isRemoved(id)) remotes.delete(id);
+    const most = Math.max(this.parts.remotes.size, membership.list().length);
+    for (const id of remotes.keys()) if (remotes.size > most) remotes.delete(id);
   }
 
   private add(id: NodeId, urls: readonly string[], handler: PeerHandler): void {
@@ -123,11 +141,20 @@ export class RaftHttp implements PeerTransport {
   }
 
   /** One that this member's log does not tell of so far may be the leader that sends it. */
-  private onSender(id: NodeId, urls: readonly string[]): void {
-    if (this.peers.has(id) || id === this.parts.identity.id) return;
-    if (this.handler?.membership()?.isRemoved(id) !== false) return;
+  private onSender(foreign: bigint, urls: readonly string[]): void {
+    const { id: own, ids } = this.parts.identity;
+    const membership = this.handler?.membership() ?? null;
+    const known = ids.find(foreign);
+    if (membership === null || known === own) return;
+    if (known !== null && (membership.get(known) !== undefined || membership.isRemoved(known))) return;
+    const id = ids.local(foreign);
+    this.remotes.delete(id);
     this.remotes.set(id, urls);
-    this.onMembers();
+    if (!this.peers.has(id)) this.onMembers();
+  }
+
+  programOf(member: NodeId): MemberProgram {
+    return this.peers.get(member)?.program ?? 'unknown';
   }
 
   // --- what this member sends
@@ -159,6 +186,8 @@ export class RaftHttp implements PeerTransport {
   private handle(request: IncomingMessage, response: ServerResponse): void {
     response.on('error', () => undefined);
     const path = (request.url ?? '/').split('?', 1)[0] as string;
+    // Members are no browsers.
+    if (request.headers.origin !== undefined) return answerText(response, 403, 'web pages are no members\n');
     if (this.raft.handle(request, response, path) || this.calls.handle(request, response, path)) return;
     const membership = this.handler?.membership() ?? null;
     if (path === '/version') {
@@ -224,10 +253,13 @@ export function newRaftHttp(
 class PeerFace {
   private readonly tls: TlsOptions | null;
   private readonly handle: RequestListener;
+  private readonly strangers: Strangers;
   private readonly servers: Server[] = [];
+  private readonly share = sharedRoom(peerConnectionsMax);
 
-  constructor(handle: RequestListener, tls: TlsOptions | null) {
+  constructor(handle: RequestListener, tls: TlsOptions | null, strangers: Strangers) {
     this.handle = handle;
+    this.strangers = strangers;
     this.tls = tls;
   }
 
@@ -244,8 +276,10 @@ class PeerFace {
   private listenTo(url: ListenUrl): Promise<void> {
     const server = url.isSecure ? createSecureServer(this.tls ?? {}, this.handle) : createServer(this.handle);
     this.servers.push(server);
+    this.strangers.guard(server);
     // A snapshot may take long to arrive.
     server.requestTimeout = 0;
+    this.share(server);
     server.on('clientError', (_error, socket) => socket.destroy());
     server.on('connection', (socket: Socket) => socket.setNoDelay(true));
     return listenAt(server, url);

@@ -10,7 +10,15 @@ import { etcdVersion } from '../../version.ts';
 import { answerText } from '../faces/reply.ts';
 import type { PeerHandler, SnapshotReceipt } from '../host/network.ts';
 import { methodNotAllowed, readBytes } from './calls.ts';
-import { headerText, hexOf, type Identity, incompatibility, parseHexId, senderOf } from './dialer.ts';
+import {
+  headerText,
+  hexOf,
+  type Identity,
+  incompatibility,
+  parseHexId,
+  programHeader,
+  senderOf,
+} from './dialer.ts';
 import { silenceMsMax, type StreamKind } from './remote_peer.ts';
 import { ByteFeed, decodePeerMessage, messageBytesMax, readFramedMessage } from './streams.ts';
 
@@ -19,7 +27,7 @@ interface RaftRequestParts {
   /** Null: not started, or stopped. */
   readonly handler: () => PeerHandler | null;
   /** A member is heard from, and says where it is found. */
-  readonly onSender: (id: NodeId, peerUrls: readonly string[]) => void;
+  readonly onSender: (id: bigint, peerUrls: readonly string[]) => void;
   /** A known member asks for a stream. False: it is not known. */
   readonly onStream: (from: NodeId, kind: StreamKind, response: ServerResponse) => boolean;
 }
@@ -44,6 +52,7 @@ export class RaftRequests {
     const method = isStream ? 'GET' : 'POST';
     const { identity } = this.parts;
     response.setHeader('X-Etcd-Cluster-ID', identity.clusterId.toString(16));
+    response.setHeader(programHeader, 'detcd');
     if (isStream) response.setHeader('X-Server-Version', etcdVersion);
     const handler = this.parts.handler();
     const refused = incompatibility(request.headers, identity.clusterId);
@@ -64,7 +73,7 @@ export class RaftRequests {
 
   /** A member that has just been added learns so where to answer to. */
   private noteSender({ headers }: IncomingMessage): void {
-    const from = senderOf(headers, this.parts.identity.ids);
+    const from = senderOf(headers);
     const urls = headerText(headers, 'X-PeerURLs');
     if (from !== null && urls !== '') this.parts.onSender(from, urls.split(','));
   }
@@ -80,14 +89,14 @@ export class RaftRequests {
     const from = parseHexId(hex);
     if (kind === undefined) return answerText(response, 404, 'invalid path\n');
     if (from === null || from === 0n) return answerText(response, 404, 'invalid from\n');
-    const sender = ids.local(from);
-    if (handler.membership()?.isRemoved(sender) === true) {
+    const sender = ids.find(from);
+    if (sender !== null && handler.membership()?.isRemoved(sender) === true) {
       return answerText(response, 410, 'removed member\n');
     }
     if (headerText(request.headers, 'X-Raft-To') !== hexOf(id, ids)) {
       return answerText(response, 412, 'to field mismatch\n');
     }
-    if (this.parts.onStream(sender, kind as StreamKind, response)) return;
+    if (sender !== null && this.parts.onStream(sender, kind as StreamKind, response)) return;
     this.noteSender(request);
     answerText(response, 404, 'error sender not found\n');
   }

@@ -3,15 +3,24 @@
  * long as the other one has not asked, messages to it are posted one by one. What can't be sent is dropped, and raft is told that the member
  * is not reached.
  */
-import type { ClientRequest, IncomingMessage, ServerResponse } from 'node:http';
+import type { ClientRequest, IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 import { Readable } from 'node:stream';
 import { bigEndian64 } from '../../base/bytes.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { Log } from '../../ports.ts';
 import { type Message, MessageType } from '../../raft/message.ts';
+import type { MemberProgram } from '../../server/ports.ts';
 import { reasonOf } from '../config/errors.ts';
 import type { PeerHandler } from '../host/network.ts';
-import { headersOf, hexOf, type Identity, type PeerDialer, readReply, refusalOf } from './dialer.ts';
+import {
+  headersOf,
+  hexOf,
+  type Identity,
+  type PeerDialer,
+  programIn,
+  readReply,
+  refusalOf,
+} from './dialer.ts';
 import {
   AppendEncoder,
   ByteFeed,
@@ -44,6 +53,8 @@ interface PeerParts {
 export class RemotePeer {
   readonly id: NodeId;
   readonly urls: UrlPicker;
+  /** As it said itself, at its own address: what others say of it counts for nothing. */
+  program: MemberProgram = 'unknown';
   private readonly parts: PeerParts;
   private readonly hex: string;
   private readonly writers: Readonly<Record<StreamKind, StreamWriter>>;
@@ -78,7 +89,8 @@ export class RemotePeer {
       path: `/raft/stream/${kind}/${hexOf(identity.id, identity.ids)}`,
       headers: () => ({ ...headersOf(identity), 'X-Raft-To': this.hex }),
       newReader,
-      onOpen: () => {
+      onOpen: (answer) => {
+        this.program = programIn(answer);
         this.reached();
         const what = `established a TCP streaming connection with peer ${this.hex}`;
         log.line('info', `rafthttp: ${what} (${streamNames[kind]} reader)`);
@@ -192,7 +204,7 @@ interface StreamReaderParts {
   readonly path: string;
   readonly headers: () => Record<string, string>;
   readonly newReader: () => FrameReader;
-  readonly onOpen: () => void;
+  readonly onOpen: (answer: IncomingHttpHeaders) => void;
   /** What went wrong. A connection that ends without fault is no matter. */
   readonly onFailed: (reason: string) => void;
   /** The other member says that this one was removed. */
@@ -240,7 +252,7 @@ class StreamReader {
   private read(response: IncomingMessage, end: (reason: string | null) => void): void {
     const feed = new ByteFeed(this.parts.newReader());
     this.retryMs = retryMsMin;
-    this.parts.onOpen();
+    this.parts.onOpen(response.headers);
     response.on('data', (chunk: Buffer) => {
       if (this.stopped) return;
       try {

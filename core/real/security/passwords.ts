@@ -9,14 +9,15 @@
  * Hashes are etcd's: members of both can check each other's. Only what an etcd 3.4 has proposed with the password itself is hashed in one go.
  */
 import { availableParallelism } from 'node:os';
-import { Worker } from 'node:worker_threads';
+import type { Worker } from 'node:worker_threads';
 import { errors } from '../../api/errors.ts';
 import type { ClientRequest, ClientResponse } from '../../api/rpcs.ts';
 import { assertDefined } from '../../base/assert.ts';
 import { type ByteString, emptyByteString, fromText, toText } from '../../base/bytes.ts';
 import type { PasswordHasher } from '../../store/auth/tokens.ts';
 import { RequestFailure } from '../config/errors.ts';
-import { threadUrl } from '../config/package_root.ts';
+import { startThread } from '../config/package_root.ts';
+import { asMember } from './strangers.ts';
 import {
   doHashTask,
   type HashResult,
@@ -204,7 +205,8 @@ export class HashThreads {
 
   private start(): Thread | null {
     if (this.threads.length >= this.size) return null;
-    const worker = new Worker(threadUrl('hash'));
+    // It outlives who asks first.
+    const worker = asMember(() => startThread('hash'));
     const thread: Thread = { worker, current: null };
     this.threads.push(thread);
     // A member's end does not wait for it.

@@ -14,7 +14,7 @@ import { batchOperationsMax } from '../../limits.ts';
 import { type Disk, type Failpoint, noFailpoint, type Token } from '../../ports.ts';
 import { Buckets } from './bucket_names.ts';
 import { type BackendSite, compactCopy, Database, type ReadTx, type WriteTx } from './database.ts';
-import { type BucketReader, hashBuckets, type HashIgnore } from './tree.ts';
+import { type BucketReader, hashBuckets, type HashIgnore, lowerBound } from './tree.ts';
 import { sequentialFillPercent, type WriteBucket } from './write_bucket.ts';
 
 /** Called by the backend; see ConsistentIndex. */
@@ -32,6 +32,8 @@ interface BackendOptions {
    */
   readonly stepToken: Token;
   readonly hooks?: BackendHooks;
+  /** Of a file that is made; one that is there keeps its own. */
+  readonly pageBytes?: number;
   readonly batchOperationsMax?: number;
   readonly failpoint?: Failpoint<BackendSite>;
   readonly bugs?: BugSwitches;
@@ -40,7 +42,7 @@ interface BackendOptions {
 interface Batch {
   readonly transaction: WriteTx;
   readonly tx: BatchTx;
-  /** What readers do not see in the last commit yet. */
+  /** What readers do not see in the last commit yet, but for the transaction's latest writes: those are added when somebody reads. */
   readonly buffers: Map<ByteString, BucketBuffer>;
   /** Tokens that wait for this batch to be durable. */
   readonly waiting: Token[];
@@ -58,8 +60,12 @@ export class Backend {
   /** Two planted bugs of the readers' buffer. */
   private readonly hidesDeletes: boolean;
   private readonly reusesBuffers: boolean;
+  /** With one of them readers' buffers are filled at each unlock, as in etcd, else when somebody reads. */
+  private readonly showsAtOnce: boolean;
   private batch: Batch;
   private locked = false;
+  /** Under the lock: how many of the transaction's writes were there before it. */
+  private unlockedWrites = 0;
   private closed = false;
   /** The batch is to be committed as soon as the commit under way is durable. */
   private commitWanted = false;
@@ -77,13 +83,15 @@ export class Backend {
     this.bugs = options.bugs ?? noBugs;
     this.hidesDeletes = this.bugs.has('deletes-hidden-from-readers');
     this.reusesBuffers = this.bugs.has('emptied-buffer-returns');
+    this.showsAtOnce = this.hidesDeletes || this.reusesBuffers;
     this.batch = this.newBatch();
   }
 
   /** Opens or makes the database file; its directory must exist. Throws BackendError and DiskError. */
   static open(disk: Disk, path: string, options: BackendOptions): Backend {
-    const { stepToken, failpoint, bugs } = options;
-    return new Backend(disk, path, Database.open(disk, path, stepToken, failpoint, bugs), options);
+    const { stepToken, failpoint, bugs, pageBytes } = options;
+    const database = Database.open(disk, path, stepToken, failpoint, bugs, pageBytes);
+    return new Backend(disk, path, database, options);
   }
 
   // --- writing
@@ -92,6 +100,7 @@ export class Backend {
   lock(): BatchTx {
     assert(!this.locked && !this.closed, 'the batch lock is free');
     this.locked = true;
+    this.unlockedWrites = this.batch.tx.writes.length;
     return this.batch.tx;
   }
 
@@ -107,15 +116,18 @@ export class Backend {
     assert(this.locked, 'the batch lock is held');
     this.locked = false;
     this.pass('beforeWritebackBuf');
-    this.showWrites();
+    if (this.showsAtOnce) this.showWrites();
     this.pass('afterWritebackBuf');
     if (this.batch.tx.pending >= this.operationsMax) this.commit();
   }
 
+  /** Adds to the readers' buffers what was unlocked since the last time. */
   private showWrites(): void {
     const { tx, buffers } = this.batch;
     const { hidesDeletes } = this;
-    for (const { bucket, key, value } of tx.writes) {
+    const writes = tx.writes.splice(0, this.locked ? this.unlockedWrites : tx.writes.length);
+    this.unlockedWrites = 0;
+    for (const { bucket, key, value } of writes) {
       if (hidesDeletes && value === null) continue;
       let buffer = buffers.get(bucket);
       if (buffer === undefined) {
@@ -124,22 +136,21 @@ export class Backend {
       }
       buffer.set(key, value);
     }
-    const last = tx.writes.at(-1);
+    const last = writes.at(-1);
     if (last !== undefined) {
       const seen = buffers.get(last.bucket)?.get(last.key);
       assert(seen === last.value, 'readers see what was written, and what was deleted they do not');
     }
     if (this.reusesBuffers) {
-      const written = new Set(tx.writes.map(({ bucket }) => bucket));
+      const written = new Set(writes.map(({ bucket }) => bucket));
       for (const [bucket, buffer] of buffers) if (!written.has(bucket)) buffer.mergeNothing();
     }
-    tx.writes = [];
   }
 
   private runHook(): void {
     const forgotten = this.defragmentWanted && this.bugs.has('defrag-forgets-index');
     if (!forgotten) this.hooks?.onPreCommit(this.batch.tx);
-    this.showWrites();
+    if (this.showsAtOnce) this.showWrites();
   }
 
   /** Commits what the batch holds, if anything. */
@@ -232,7 +243,7 @@ export class Backend {
     if (!this.database.onDisk(token)) return false;
     if (!this.database.idle) return true;
     this.pass('afterCommit');
-    // Syncs complete in order, so these complete at once, with the caller's own tokens.
+    // Nothing is left to be written, so these complete at once, with the caller's own tokens.
     for (const waiting of this.waitingForDurable) this.disk.sync(this.path, waiting);
     this.waitingForDurable = [];
     this.goOn();
@@ -258,6 +269,7 @@ export class Backend {
 
   /** A concurrent read transaction: what is committed and what was unlocked since. Must be ended. */
   read(): ReadView {
+    if (!this.showsAtOnce) this.showWrites();
     const frozen = [...this.batch.buffers].map(([bucket, buffer]) => [bucket, buffer.freeze()] as const);
     return new ReadView(this.database.read(), new Map(frozen), this.reusesBuffers);
   }
@@ -295,7 +307,7 @@ export class Backend {
     assert(!this.locked, 'no snapshot under the batch lock');
     this.runHook();
     const { transaction } = this.batch;
-    return compactCopy(transaction.root, transaction.txid, this.database.meta.pageBytes).bytes;
+    return compactCopy(transaction.root, transaction.txid, this.database.meta.pageBytes).bytes();
   }
 
   /** Names of the buckets, in byte order. */
@@ -315,7 +327,7 @@ export class Backend {
 
 // --- the batch transaction
 
-/** One change since the lock was taken; a null value is a delete. */
+/** A null value is a delete. */
 interface BatchedWrite {
   readonly bucket: ByteString;
   readonly key: ByteString;
@@ -327,7 +339,7 @@ interface BatchedWrite {
  * Values put must not be changed afterwards.
  */
 export class BatchTx implements Reading {
-  /** Writes since the lock was taken, for the readers' buffer. */
+  /** Writes that are not in the readers' buffers yet. */
   writes: BatchedWrite[] = [];
   /** Operations since the last commit. */
   pending = 0;
@@ -352,8 +364,7 @@ export class BatchTx implements Reading {
 
   put(bucket: ByteString, key: ByteString, value: Uint8Array): void {
     this.bucket(bucket).put(key, value);
-    this.writes.push({ bucket, key, value });
-    this.pending++;
+    this.note({ bucket, key, value });
   }
 
   /** For keys that only ascend: the bucket's pages are filled up, because no key will come in between. */
@@ -364,7 +375,13 @@ export class BatchTx implements Reading {
 
   delete(bucket: ByteString, key: ByteString): void {
     if (!this.bucket(bucket).delete(key)) return;
-    this.writes.push({ bucket, key, value: null });
+    this.note({ bucket, key, value: null });
+  }
+
+  private note(write: BatchedWrite): void {
+    // Mostly it is the only one: a literal has room for one, an empty array that is pushed to makes room for 17.
+    if (this.writes.length === 0) this.writes = [write];
+    else this.writes.push(write);
     this.pending++;
   }
 
@@ -419,6 +436,8 @@ function visitBucket(
  */
 export class ReadView implements Reading {
   private readonly committed: ReadTx;
+  /** Those that were read so far. */
+  private readonly buckets = new Map<ByteString, BucketReader | undefined>();
   private readonly buffers: ReadonlyMap<ByteString, FrozenBuffer>;
   /** Only with a planted bug: revisions are written once, so one that is in both is not looked for. */
   private readonly repeats: boolean;
@@ -436,20 +455,25 @@ export class ReadView implements Reading {
   get(bucket: ByteString, key: ByteString): Uint8Array | undefined {
     const buffer = this.buffers.get(bucket);
     if (buffer !== undefined) {
-      const index = bufferLowerBound(buffer, key);
+      const index = lowerBound(buffer.keys, buffer.count, key);
       if (index < buffer.count && buffer.keys[index] === key) return buffer.values[index] ?? undefined;
     }
-    return this.committed.root.bucket(bucket)?.get(key);
+    return this.bucket(bucket)?.get(key);
+  }
+
+  private bucket(name: ByteString): BucketReader | undefined {
+    if (!this.buckets.has(name)) this.buckets.set(name, this.committed.root.bucket(name));
+    return this.buckets.get(name);
   }
 
   visit(bucket: ByteString, low: ByteString, high: ByteString | undefined, visitor: Visitor): void {
-    const committed = this.committed.root.bucket(bucket);
+    const committed = this.bucket(bucket);
     const buffer = this.buffers.get(bucket);
     if (buffer === undefined) {
       if (committed !== undefined) visitBucket(committed, low, high, visitor);
       return;
     }
-    let at = bufferLowerBound(buffer, low);
+    let at = lowerBound(buffer.keys, buffer.count, low);
     let stopped = false;
     // A walk over all keys looks for doubles in etcd, too.
     const repeats = this.repeats && bucket === Buckets.key && high !== undefined;
@@ -500,7 +524,7 @@ class BucketBuffer {
       this.values = [...this.values];
       this.shared = false;
     }
-    const index = bufferLowerBound({ keys: this.keys, values: this.values, count: this.keys.length }, key);
+    const index = lowerBound(this.keys, this.keys.length, key);
     const known = this.keys[index] === key;
     this.keys.splice(index, known ? 1 : 0, key);
     this.values.splice(index, known ? 1 : 0, value);
@@ -509,7 +533,7 @@ class BucketBuffer {
   /** What readers find: null for a deleted key, undefined for one that is not in here. */
   get(key: ByteString): Uint8Array | null | undefined {
     const { keys, values } = this;
-    const index = bufferLowerBound({ keys, values, count: keys.length }, key);
+    const index = lowerBound(keys, keys.length, key);
     return keys[index] === key ? values[index] : undefined;
   }
 
@@ -539,18 +563,6 @@ interface FrozenBuffer {
   readonly keys: readonly ByteString[];
   readonly values: readonly (Uint8Array | null)[];
   readonly count: number;
-}
-
-/** The first position whose key is not below `key`. */
-function bufferLowerBound(buffer: FrozenBuffer, key: ByteString): number {
-  let low = 0;
-  let high = buffer.count;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((buffer.keys[middle] as ByteString) < key) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }
 
 // --- how far the log is applied

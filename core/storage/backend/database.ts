@@ -17,18 +17,18 @@
  * later give up; the file grows meanwhile.
  */
 import { assert, assertDefined, AssertionError } from '../../base/assert.ts';
-import { emptyBytes } from '../../base/bytes.ts';
+import { emptyBytes, sortFew } from '../../base/bytes.ts';
 import { type BugSwitches, noBugs } from '../../bugs.ts';
-import { type Disk, type Failpoint, noFailpoint, parentOf, type Token } from '../../ports.ts';
+import { pageBytes as defaultPageBytes } from '../../limits.ts';
 import {
-  BackendError,
-  defaultPageBytes,
-  encodeMetaPage,
-  firstDataPage,
-  type Meta,
-  metaSlot,
-  newestMeta,
-} from './page.ts';
+  type BytesOnDemand,
+  type Disk,
+  type Failpoint,
+  noFailpoint,
+  parentOf,
+  type Token,
+} from '../../ports.ts';
+import { BackendError, encodeMetaPage, firstDataPage, type Meta, metaSlot, newestMeta } from './page.ts';
 import { unusedPages, walkPages } from './page_check.ts';
 import {
   type BucketReader,
@@ -67,10 +67,14 @@ interface FileState {
   readonly meta: Meta;
 }
 
-/** Bytes on their way to a place in the file. */
+/** A page on its way to its place in the file. */
 interface PageWrite {
-  readonly pageId: number;
-  readonly bytes: Uint8Array;
+  readonly id: number;
+  readonly page: BytesOnDemand;
+}
+
+function metaPage(meta: Meta): BytesOnDemand {
+  return { length: meta.pageBytes, bytes: () => encodeMetaPage(meta) };
 }
 
 /** What is awaited: data pages before the meta that names them; a new file's or a found file's bytes before its name. */
@@ -107,23 +111,24 @@ export class Database {
     stepToken: Token,
     failpoint: Failpoint<BackendSite> = noFailpoint,
     bugs: BugSwitches = noBugs,
+    pageBytes = defaultPageBytes,
   ): Database {
     // With the planted bug somebody may still be at it.
     if (!bugs.has('defrag-races-snapshot')) removeLeftovers(disk, path);
-    const database = Database.openOrMake(disk, path, stepToken);
+    const database = Database.openOrMake(disk, path, stepToken, pageBytes);
     database.pass = failpoint;
     database.bugs = bugs;
     return database;
   }
 
-  private static openOrMake(disk: Disk, path: string, stepToken: Token): Database {
+  private static openOrMake(disk: Disk, path: string, stepToken: Token, pageBytes: number): Database {
     const size = disk.sizeBytes(path);
     if (size >= 0) {
       const found = new Database(disk, path, stepToken, openNamed(disk.read(path, 0, size), path));
       found.submitFound();
       return found;
     }
-    const image = compactCopy(null, 1, defaultPageBytes);
+    const image = compactCopy(null, 1, pageBytes);
     const database = new Database(disk, path, stepToken, stateOf(image));
     database.durable = 0;
     database.submitFile(image);
@@ -176,43 +181,16 @@ export class Database {
     const { pageBytes } = state.meta;
     // A crash falls back to the durable state at worst: pages given up by it or before, which no reader needs, are free.
     state.freelist.release(Math.min(this.durable, state.readers.oldest));
-    let { highWater } = state.meta;
-    const writes: PageWrite[] = [];
-    const kept: TreeNode[] = [];
-    const freedEarly = this.bugs.has('page-freed-early');
-    const context: Spilling = {
-      pages: state.pages,
-      allocate(count) {
-        const reused = state.freelist.allocate(count);
-        if (reused !== null) return reused;
-        highWater += count;
-        return highWater - count;
-      },
-      write(pageId, bytes) {
-        state.pages.set(pageId, bytes);
-        writes.push({ pageId, bytes });
-      },
-      keep(node) {
-        kept.push(node);
-      },
-      discard(node) {
-        if (node.pageId === 0) return;
-        state.freelist.freeLater(transaction.txid, node.pageId, state.pages.span(node.pageId));
-        if (freedEarly) state.freelist.release(transaction.txid);
-      },
-    };
-    const root = transaction.root.settleRoot(context);
-    state.pages.keep(kept);
-    if (state.meta.freelist !== null) {
-      const { freelist } = state.meta;
-      state.freelist.freeLater(transaction.txid, freelist, state.pages.span(freelist));
-    }
     const { txid } = transaction;
+    const writer = new PageWriter(state, txid, this.bugs.has('page-freed-early'));
+    const root = transaction.root.settleRoot(writer);
+    if (state.meta.freelist !== null) writer.giveUp(state.meta.freelist);
+    const { highWater, writes } = writer;
     const meta = { pageBytes, root, sequence: transaction.root.sequence, freelist: null, highWater, txid };
     const { pages, freelist, readers } = state;
     this.state = { pages, freelist, readers, meta };
-    writes.sort((a, b) => a.pageId - b.pageId);
-    const metas = [{ pageId: metaSlot(txid), bytes: encodeMetaPage(meta) }];
+    sortFew(writes, (a, b) => a.id - b.id);
+    const metas = [{ id: metaSlot(txid), page: metaPage(meta) }];
     const metaFirst = this.bugs.has('meta-before-data');
     this.secondStep = metaFirst ? writes : metas;
     this.writePages(metaFirst ? metas : writes);
@@ -223,7 +201,7 @@ export class Database {
 
   private writePages(writes: readonly PageWrite[]): void {
     const { pageBytes } = this.state.meta;
-    for (const { pageId, bytes } of writes) this.disk.write(this.path, pageId * pageBytes, bytes);
+    for (const { id, page } of writes) this.disk.write(this.path, id * pageBytes, page);
   }
 
   /** Commits the transaction by writing everything into a new file without free pages, which then takes the file's name. */
@@ -252,13 +230,13 @@ export class Database {
     this.durable = meta.txid - 1;
     // Written again, because the page cache may hold a page clean that a failed sync never brought to the platter. Its data pages
     // were durable before it was written first.
-    this.disk.write(this.path, metaSlot(meta.txid) * meta.pageBytes, encodeMetaPage(meta));
+    this.disk.write(this.path, metaSlot(meta.txid) * meta.pageBytes, metaPage(meta));
     this.stage = 'found';
     this.disk.sync(this.path, this.stepToken);
   }
 
   private submitFile(image: DatabaseImage): void {
-    this.disk.write(this.makingPath, 0, image.bytes);
+    this.disk.write(this.makingPath, 0, image);
     this.stage = 'file';
     this.disk.sync(this.makingPath, this.stepToken);
   }
@@ -299,7 +277,7 @@ export class Database {
   /** Checks the pages in memory: each is in use, free, or waits to be free. Throws AssertionError and BackendError. */
   audit(): void {
     const { meta, pages, freelist } = this.state;
-    const used = walkPages(meta, (pageId) => pages.view(pageId).bytes);
+    const used = walkPages(meta, (pageId) => pages.page(pageId).bytes());
     for (const id of [...freelist.freePages(), ...freelist.waitingPages()]) {
       assert(used[id] === 0, `page ${id} is in use and free, or free twice`);
       used[id] = 1;
@@ -382,6 +360,45 @@ export class WriteTx {
   }
 }
 
+/** Gives the nodes of a transaction their pages, and gives up the pages that it has replaced. */
+class PageWriter implements Spilling {
+  readonly pages: Pages;
+  readonly writes: PageWrite[] = [];
+  highWater: number;
+  private readonly freelist: Freelist;
+  private readonly txid: number;
+  private readonly freesEarly: boolean;
+
+  /** `freesEarly`: a planted bug. */
+  constructor({ pages, freelist, meta }: Omit<FileState, 'readers'>, txid: number, freesEarly = false) {
+    this.pages = pages;
+    this.highWater = meta.highWater;
+    this.freelist = freelist;
+    this.txid = txid;
+    this.freesEarly = freesEarly;
+  }
+
+  allocate(count: number): number {
+    const reused = this.freelist.allocate(count);
+    if (reused !== null) return reused;
+    this.highWater += count;
+    return this.highWater - count;
+  }
+
+  write(id: number, span: number, node: TreeNode): void {
+    this.writes.push({ id, page: this.pages.set(id, span, node) });
+  }
+
+  discard({ pageId }: TreeNode): void {
+    if (pageId !== 0) this.giveUp(pageId);
+  }
+
+  giveUp(pageId: number): void {
+    this.freelist.freeLater(this.txid, pageId, this.pages.page(pageId).span);
+    if (this.freesEarly) this.freelist.release(this.txid);
+  }
+}
+
 /** Counts who still reads which transaction's state of one file. */
 class Readers {
   private readonly counts = new Map<number, number>();
@@ -422,7 +439,7 @@ export class Freelist {
 
   /** `pageIds`: ascending. */
   constructor(pageIds: readonly number[]) {
-    for (const id of pageIds) this.append({ start: id, count: 1 });
+    for (const id of pageIds) this.add({ start: id, count: 1 });
   }
 
   /** Pages that can be allocated now. */
@@ -430,15 +447,22 @@ export class Freelist {
     return this.free;
   }
 
-  private append(span: Span): void {
-    const last = this.spans.at(-1);
-    this.free += span.count;
-    if (last === undefined || last.start + last.count < span.start) {
-      this.spans.push(span);
-      return;
-    }
-    assert(last.start + last.count === span.start, `page ${span.start} is free twice`);
-    this.spans[this.spans.length - 1] = { start: last.start, count: last.count + span.count };
+  /** Joins it with its neighbours. */
+  private add({ start, count }: Span): void {
+    const { spans } = this;
+    let at = spans.length;
+    while (at > 0 && (spans[at - 1] as Span).start > start) at--;
+    const before = spans[at - 1];
+    const after = spans[at];
+    const beforeEnd = before === undefined ? -1 : before.start + before.count;
+    const end = start + count;
+    if (beforeEnd > start || (after !== undefined && end > after.start))
+      throw new AssertionError(`page ${start} is free twice`);
+    this.free += count;
+    const from = before !== undefined && beforeEnd === start ? before.start : start;
+    const to = after !== undefined && after.start === end ? after.start + after.count : end;
+    const joined = (from < start ? 1 : 0) + (to > end ? 1 : 0);
+    spans.splice(from < start ? at - 1 : at, joined, { start: from, count: to - from });
   }
 
   /** The lowest run of `count` adjacent free pages; null if there is none. */
@@ -463,11 +487,7 @@ export class Freelist {
     let count = 0;
     while (count < this.waiting.length && (this.waiting[count] as Freed).txid <= txid) count++;
     if (count === 0) return;
-    const released: readonly Span[] = this.waiting.splice(0, count);
-    const all = this.spans.concat(released).sort((a, b) => a.start - b.start);
-    this.spans = [];
-    this.free = 0;
-    for (const span of all) this.append({ start: span.start, count: span.count });
+    for (const span of this.waiting.splice(0, count)) this.add(span);
   }
 
   /** Numbers of the free pages, ascending. */
@@ -499,10 +519,26 @@ function pagesOf(spans: readonly Span[]): number[] {
 // --- a new file without free pages
 
 /** A whole database file without free pages. */
-interface DatabaseImage {
+class DatabaseImage implements BytesOnDemand {
   readonly meta: Meta;
   readonly pages: Pages;
-  readonly bytes: Uint8Array;
+  private readonly written: readonly PageWrite[];
+
+  constructor(meta: Meta, pages: Pages, written: readonly PageWrite[]) {
+    this.meta = meta;
+    this.pages = pages;
+    this.written = written;
+  }
+
+  get length(): number {
+    return this.meta.highWater * this.meta.pageBytes;
+  }
+
+  bytes(): Uint8Array {
+    const bytes = new Uint8Array(this.length);
+    for (const { id, page } of this.written) bytes.set(page.bytes(), id * this.meta.pageBytes);
+    return bytes;
+  }
 }
 
 /**
@@ -513,29 +549,14 @@ export function compactCopy(root: BucketReader | null, txid: number, pageBytes: 
   const pages = new Pages(pageBytes, emptyBytes);
   const copy = WriteBucket.empty(pages);
   if (root !== null) copyBucket(root, copy);
-  const writes: { readonly pageId: number; readonly bytes: Uint8Array }[] = [];
-  let highWater = firstDataPage;
-  const context: Spilling = {
-    pages,
-    allocate(count) {
-      highWater += count;
-      return highWater - count;
-    },
-    write(pageId, written) {
-      pages.set(pageId, written);
-      writes.push({ pageId, bytes: written });
-    },
-    keep() {},
-    discard() {},
-  };
-  const rootPage = copy.settleRoot(context);
-  const meta = { pageBytes, root: rootPage, sequence: copy.sequence, freelist: null, highWater, txid };
-  const bytes = new Uint8Array(highWater * pageBytes);
-  for (const older of [{ ...meta, txid: txid - 1 }, meta]) {
-    bytes.set(encodeMetaPage(older), metaSlot(older.txid) * pageBytes);
-  }
-  for (const write of writes) bytes.set(write.bytes, write.pageId * pageBytes);
-  return { meta, pages, bytes };
+  const empty = { pageBytes, root: 0, sequence: 0, freelist: null, highWater: firstDataPage, txid };
+  const writer = new PageWriter({ pages, freelist: new Freelist([]), meta: empty }, txid);
+  const rootPage = copy.settleRoot(writer);
+  const { highWater, writes } = writer;
+  const meta = { ...empty, root: rootPage, sequence: copy.sequence, highWater };
+  for (const each of [{ ...meta, txid: txid - 1 }, meta])
+    writes.push({ id: metaSlot(each.txid), page: metaPage(each) });
+  return new DatabaseImage(meta, pages, writes);
 }
 
 function copyBucket(from: BucketReader, to: WriteBucket): void {

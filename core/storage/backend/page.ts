@@ -24,9 +24,6 @@ import {
 
 // --- page headers
 
-/** Page size on the machines etcd is built for mostly; a file names its own in the meta page. */
-export const defaultPageBytes = 4096;
-
 /** Header: id u64, flags u16, count u16, overflow u32. */
 export const pageHeaderBytes = 16;
 
@@ -184,11 +181,10 @@ export const sealBytes = 8;
 const mark = 0x6c616573;
 
 /** `bytes`: the page with its overflow, whose last `sealBytes` are free; from `used` on up to these it is zero. */
-export function seal(bytes: Uint8Array, used: number): Uint8Array {
+export function seal(bytes: Uint8Array, used: number): void {
   const at = bytes.length - sealBytes;
   writeUint32(bytes, at, mark);
   writeUint32(bytes, at + 4, crc32cOfZeros(crc32c(0, bytes, 0, used), at - used));
-  return bytes;
 }
 
 export function isSealed(bytes: Uint8Array): boolean {
@@ -209,7 +205,9 @@ type BackendErrorKind =
   /** A page that the tree reaches does not look like what bbolt writes, or lies outside of the file. */
   | 'corruptPage'
   /** A page is reached twice. */
-  | 'doubleUse';
+  | 'doubleUse'
+  /** The members that wrote it were of a later version, whose entries nobody here understands. */
+  | 'newerVersion';
 
 /** A database file that can't be trusted. Names the file if it is known, the page, what was expected and what was found. */
 export class BackendError extends Error {

@@ -5,6 +5,7 @@
  * twice, lies outside of the file, or does not look like what bbolt writes is an error.
  */
 import { type ByteString, readUint32, readUint64 } from '../../base/bytes.ts';
+import { treeDepthMax } from '../../limits.ts';
 import {
   BackendError,
   firstDataPage,
@@ -79,12 +80,14 @@ class Walk {
     return bytes;
   }
 
-  tree(pageId: number, bounds: KeyBounds, top: boolean): void {
+  tree(pageId: number, bounds: KeyBounds, top: boolean, depth = 1): void {
+    if (depth > treeDepthMax)
+      throw new BackendError('corruptPage', pageId, `a tree of at most ${treeDepthMax} levels`, 'more');
     const view = checkPage(this.take(pageId), pageId, bounds);
     if (view.leaf) return this.buckets(view, pageId, top);
     for (let index = 0; index < view.count; index++) {
       const high = index + 1 < view.count ? view.key(index + 1) : bounds.high;
-      this.tree(view.childId(index), { low: view.key(index), high }, top);
+      this.tree(view.childId(index), { low: view.key(index), high }, top, depth + 1);
     }
   }
 

@@ -7,9 +7,9 @@
  *     branch    a -> 4    e -> 2    m -> 5
  *     leaves    a b c     e g h i   m o q s
  *
- * A node is read where it lies on its page. A transaction that changes one takes it into memory, and its commit writes it to a new page;
- * readers see both kinds as a `NodeView`. The last commit's nodes stay in memory, for the next transaction mostly goes on where it ended:
- * then nothing needs to be decoded, and the part of a leaf that has not changed since is copied from its last page all at once.
+ * A transaction that changes a node takes a copy of it into memory, and its commit gives the copy a new page. From then on it never changes,
+ * and is read as it is until somebody asks for the page's bytes; then these are kept in its place, and read where they lie. Readers see
+ * both kinds as a `NodeView`.
  */
 import { assert, assertDefined } from '../../base/assert.ts';
 import {
@@ -24,7 +24,8 @@ import {
   writeUint32,
   writeUint64,
 } from '../../base/bytes.ts';
-import { BackendError, PageFlag, pageHeaderBytes, readPageHeader, writePageHeader } from './page.ts';
+import type { BytesOnDemand } from '../../ports.ts';
+import { BackendError, PageFlag, pageHeaderBytes, seal, writePageHeader } from './page.ts';
 
 /** Gives the pages of one state of the file. */
 export interface PageSource {
@@ -177,6 +178,8 @@ export class CommittedBucket implements BucketReader {
   readonly sequence: number;
   private readonly pages: PageSource;
   private readonly root: NodeView;
+  /** Where the last key was: who reads many keys mostly reads neighbours. */
+  private near: NodeView | null = null;
 
   constructor(pages: PageSource, root: NodeView, sequence: number) {
     this.pages = pages;
@@ -184,8 +187,19 @@ export class CommittedBucket implements BucketReader {
     this.sequence = sequence;
   }
 
-  get(key: ByteString): Uint8Array | undefined {
+  private find(key: ByteString): Found | undefined {
+    const { near } = this;
+    if (near !== null) {
+      const index = near.lowerBound(key);
+      if (index < near.count && near.key(index) === key) return { leaf: near, index };
+    }
     const found = find(this.root, this.pages, key);
+    this.near = found?.leaf ?? near;
+    return found;
+  }
+
+  get(key: ByteString): Uint8Array | undefined {
+    const found = this.find(key);
     return found === undefined || found.leaf.isBucket(found.index)
       ? undefined
       : found.leaf.value(found.index);
@@ -336,11 +350,11 @@ export function decodeBucketHeader(value: Uint8Array, pageId: number): BucketHea
   return { root: readUint64(value, 0), sequence: readUint64(value, 8) };
 }
 
-export function encodeBucketHeader(header: BucketHeader, inlinePage: Uint8Array | null): Uint8Array {
-  const bytes = new Uint8Array(bucketHeaderBytes + (inlinePage?.length ?? 0));
+export function encodeBucketHeader(header: BucketHeader, inline: TreeNode | null): Uint8Array {
+  const bytes = new Uint8Array(bucketHeaderBytes + (inline?.size() ?? 0));
   writeUint64(bytes, 0, header.root);
   writeUint64(bytes, 8, header.sequence);
-  if (inlinePage !== null) bytes.set(inlinePage, bucketHeaderBytes);
+  if (inline !== null) writeNode(inline, 0, 0, bytes.subarray(bucketHeaderBytes));
   return bytes;
 }
 
@@ -348,7 +362,7 @@ export function encodeBucketHeader(header: BucketHeader, inlinePage: Uint8Array 
 
 /** Pages for a transaction that changes them. */
 export interface NodeSource extends PageSource {
-  /** The branch or leaf page with this number, as a node that may be changed. */
+  /** A copy of the branch or leaf with this number, to be changed. */
   take(pageId: number): TreeNode;
 }
 
@@ -356,16 +370,33 @@ export interface NodeSource extends PageSource {
 export const leafKeysMin = 1;
 export const branchKeysMin = 2;
 
-/** A node that a transaction has taken into memory to change it. The arrays run in parallel, one entry per element. */
+/** The first position among the first `count` keys whose key is not below `key`. */
+export function lowerBound(keys: readonly ByteString[], count: number, key: ByteString): number {
+  // Revisions ascend, so most puts go to the end.
+  if (count > 0 && (keys[count - 1] as ByteString) < key) return count;
+  let low = 0;
+  let high = count;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((keys[middle] as ByteString) < key) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/** Where a node has gone. */
+export interface WrittenNode {
+  readonly firstKey: ByteString;
+  readonly pageId: number;
+}
+
+/** A node that a transaction changes, or has written. The arrays run in parallel, one entry per element. */
 export class TreeNode implements NodeView {
   readonly leaf: boolean;
   /** The page that holds it as it was found; 0: it is new. */
-  pageId: number;
+  readonly pageId: number;
   /** It has lost an element, so it may be too small. */
   shrunk = false;
-  /** Its page as the last transaction wrote it, and how many of a leaf's first elements are as they are there still. */
-  page: Uint8Array = emptyBytes;
-  unchanged = 0;
   keys: ByteString[] = [];
   /** Leaf: values and whether they are bucket headers. */
   values: Uint8Array[] = [];
@@ -373,7 +404,7 @@ export class TreeNode implements NodeView {
   /** Branch: page numbers, and the nodes of those children that are in memory. */
   childIds: number[] = [];
   nodes: (TreeNode | null)[] = [];
-  /** Bytes of a leaf's keys and values: a commit asks for them, and to add them up goes through memory element by element. */
+  /** Bytes of keys and values: a commit asks for them, and to add them up goes through memory element by element. */
   private dataBytes = 0;
 
   constructor(leaf: boolean, pageId: number) {
@@ -382,20 +413,38 @@ export class TreeNode implements NodeView {
   }
 
   static from(view: NodeView, pageId: number): TreeNode {
+    if (view instanceof TreeNode) return view.part(0, view.count, pageId);
     const node = new TreeNode(view.leaf, pageId);
     for (let index = 0; index < view.count; index++) {
       const key = view.key(index);
       node.keys.push(key);
+      node.dataBytes += key.length;
       if (view.leaf) {
         const value = view.value(index);
         node.values.push(value);
-        node.dataBytes += key.length + value.length;
+        node.dataBytes += value.length;
         node.buckets.push(view.isBucket(index));
       } else {
         node.childIds.push(view.childId(index));
         node.nodes.push(null);
       }
     }
+    return node;
+  }
+
+  /** A node of its own with the elements [start, end). */
+  part(start: number, end: number, pageId = 0): TreeNode {
+    const node = new TreeNode(this.leaf, pageId);
+    node.keys = this.keys.slice(start, end);
+    if (this.leaf) {
+      node.values = this.values.slice(start, end);
+      node.buckets = this.buckets.slice(start, end);
+    } else {
+      node.childIds = this.childIds.slice(start, end);
+      node.nodes = this.nodes.slice(start, end);
+    }
+    if (end - start === this.count) node.dataBytes = this.dataBytes;
+    else for (let i = start; i < end; i++) node.dataBytes += this.elementSize(i) - elementBytes;
     return node;
   }
 
@@ -408,17 +457,7 @@ export class TreeNode implements NodeView {
   }
 
   lowerBound(key: ByteString): number {
-    const { keys } = this;
-    let high = keys.length;
-    // Revisions ascend, so most puts go to the end.
-    if (high > 0 && (keys[high - 1] as ByteString) < key) return high;
-    let low = 0;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((keys[middle] as ByteString) < key) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return lowerBound(this.keys, this.keys.length, key);
   }
 
   value(index: number): Uint8Array {
@@ -449,7 +488,6 @@ export class TreeNode implements NodeView {
   put(key: ByteString, value: Uint8Array, bucket: boolean): void {
     assert(this.leaf, 'values are in leaves');
     const index = this.lowerBound(key);
-    if (index < this.unchanged) this.unchanged = index;
     this.dataBytes += value.length;
     if (this.keys[index] === key) {
       this.dataBytes -= this.value(index).length;
@@ -470,8 +508,7 @@ export class TreeNode implements NodeView {
   }
 
   removeAt(index: number): void {
-    if (index < this.unchanged) this.unchanged = index;
-    if (this.leaf) this.dataBytes -= this.elementSize(index) - elementBytes;
+    this.dataBytes -= this.elementSize(index) - elementBytes;
     this.keys.splice(index, 1);
     if (this.leaf) {
       this.values.splice(index, 1);
@@ -483,12 +520,23 @@ export class TreeNode implements NodeView {
     this.shrunk = true;
   }
 
-  /** All of it was written to this page, and no child is in memory any more: what the next transaction would find there. */
-  settleAt(pageId: number, page: Uint8Array): void {
-    this.pageId = pageId;
-    this.shrunk = false;
-    this.page = page;
-    this.unchanged = this.leaf ? this.count : 0;
+  /** Puts written nodes in the place of `count` children of a branch. */
+  replaceChildren(index: number, count: number, written: readonly WrittenNode[]): void {
+    for (let i = index; i < index + count; i++) this.dataBytes -= this.key(i).length;
+    for (const { firstKey } of written) this.dataBytes += firstKey.length;
+    const [first] = written;
+    if (count === 1 && written.length === 1 && first !== undefined) {
+      this.keys[index] = first.firstKey;
+      this.childIds[index] = first.pageId;
+      this.nodes[index] = null;
+      return;
+    }
+    // Not with `splice`, which takes what is put in as arguments: there may be more than an engine allows.
+    const replaced = <Each>(list: readonly Each[], by: (each: WrittenNode) => Each): Each[] =>
+      list.slice(0, index).concat(written.map(by), list.slice(index + count));
+    this.keys = replaced(this.keys, ({ firstKey }) => firstKey);
+    this.childIds = replaced(this.childIds, ({ pageId }) => pageId);
+    this.nodes = replaced(this.nodes, () => null);
   }
 
   /** Takes over the elements of the node on its right. */
@@ -509,10 +557,7 @@ export class TreeNode implements NodeView {
 
   /** Bytes on a page, were it one page. */
   size(): number {
-    if (this.leaf) return pageHeaderBytes + this.count * elementBytes + this.dataBytes;
-    let bytes = pageHeaderBytes;
-    for (let index = 0; index < this.count; index++) bytes += this.elementSize(index);
-    return bytes;
+    return pageHeaderBytes + this.count * elementBytes + this.dataBytes;
   }
 
   /** A branch's smallest key is its first child's, which may have changed. */
@@ -523,6 +568,37 @@ export class TreeNode implements NodeView {
 
 // --- all pages in memory
 
+/** A branch or a leaf on its page, with its overflow. */
+export class Page implements BytesOnDemand {
+  readonly id: number;
+  readonly length: number;
+  /** Adjacent pages that it takes. */
+  readonly span: number;
+  private node: PageView | TreeNode;
+
+  /** The node must not change any more. */
+  constructor(id: number, span: number, pageBytes: number, node: PageView | TreeNode) {
+    this.id = id;
+    this.length = span * pageBytes;
+    this.span = span;
+    this.node = node;
+  }
+
+  get view(): NodeView {
+    return this.node;
+  }
+
+  bytes(): Uint8Array {
+    if (this.node instanceof PageView) return this.node.bytes;
+    const { id, length, span, node } = this;
+    const bytes = new Uint8Array(length);
+    writeNode(node, id, span - 1, bytes);
+    seal(bytes, node.size());
+    this.node = new PageView(bytes);
+    return bytes;
+  }
+}
+
 /**
  * A database file's pages in memory, as bbolt has them by mapping the file. A page is replaced only when its number is used
  * again, which the freelist allows when no reader can reach the old one.
@@ -531,21 +607,22 @@ export class Pages implements NodeSource {
   readonly pageBytes: number;
   /** Bytes of the file as it was opened; empty for a new one. */
   private readonly file: Uint8Array;
-  private readonly views: (PageView | undefined)[] = [];
-  /** What the last transaction wrote, as the nodes it wrote it from: the next one mostly goes on there, and need not decode it. */
-  private nodes = new Map<number, TreeNode>();
+  private readonly pages: (Page | undefined)[] = [];
 
   constructor(pageBytes: number, file: Uint8Array) {
     this.pageBytes = pageBytes;
     this.file = file;
   }
 
-  view(pageId: number): PageView {
-    const known = this.views[pageId];
+  page(pageId: number): Page {
+    const known = this.pages[pageId];
     if (known !== undefined) return known;
-    const view = new PageView(this.fromFile(pageId));
-    this.views[pageId] = view;
-    return view;
+    const bytes = this.fromFile(pageId);
+    return this.set(pageId, bytes.length / this.pageBytes, new PageView(bytes));
+  }
+
+  view(pageId: number): NodeView {
+    return this.page(pageId).view;
   }
 
   /** The page as the file has it, with its overflow. Throws BackendError if it lies outside. */
@@ -563,94 +640,41 @@ export class Pages implements NodeSource {
   }
 
   take(pageId: number): TreeNode {
-    const node = this.nodes.get(pageId);
-    if (node === undefined) return TreeNode.from(this.view(pageId), pageId);
-    this.nodes.delete(pageId);
-    return node;
+    return TreeNode.from(this.view(pageId), pageId);
   }
 
-  /** Replaces a page by what was just written. */
-  set(pageId: number, bytes: Uint8Array): void {
-    this.views[pageId] = new PageView(bytes);
-    this.nodes.delete(pageId);
-  }
-
-  /** A transaction has written all its pages. `nodes`: those that are on one page as they are; the last transaction's are given up. */
-  keep(nodes: readonly TreeNode[]): void {
-    this.nodes = new Map(nodes.map((node) => [node.pageId, node] as const));
-  }
-
-  /** Pages that belong to the one with this number, itself included. */
-  span(pageId: number): number {
-    return readUint32(this.view(pageId).bytes, 12) + 1;
+  /** Replaces a page by what a transaction writes there, which must not change any more. */
+  set(pageId: number, span: number, node: PageView | TreeNode): Page {
+    const page = new Page(pageId, span, this.pageBytes, node);
+    this.pages[pageId] = page;
+    return page;
   }
 }
 
-// --- a node becomes a page
-
-/** Elements [start, end) of a node. */
-export interface NodePart {
-  readonly start: number;
-  readonly end: number;
-  /** Bytes they take with a page header. */
-  readonly bytes: number;
-}
-
-/**
- * Writes a part of a node as a page into `length` bytes: whole pages, or exactly its size for an inline bucket. Keys and values
- * that the node's last page has at its front, too, are copied from there all at once.
- */
-export function encodeNode(
-  node: TreeNode,
-  part: NodePart,
-  pageId: number,
-  overflow: number,
-  length: number,
-): Uint8Array {
-  const bytes = new Uint8Array(length);
-  const count = part.end - part.start;
-  writePageHeader(bytes, { id: pageId, flags: node.leaf ? PageFlag.leaf : PageFlag.branch, count, overflow });
-  const copied = part.start === 0 ? Math.min(node.unchanged, part.end) : 0;
-  let at = copied > 0 ? copyFront(node.page, copied, bytes, count) : pageHeaderBytes + count * elementBytes;
-  for (let index = part.start + copied; index < part.end; index++) {
-    const element = pageHeaderBytes + (index - part.start) * elementBytes;
+/** Writes a node into the zeros of a page, or of an inline bucket. */
+function writeNode(node: TreeNode, id: number, overflow: number, bytes: Uint8Array): void {
+  const { count, leaf } = node;
+  writePageHeader(bytes, { id, flags: leaf ? PageFlag.leaf : PageFlag.branch, count, overflow });
+  let at = pageHeaderBytes + count * elementBytes;
+  for (let index = 0; index < count; index++) {
+    const element = pageHeaderBytes + index * elementBytes;
     const key = node.key(index);
-    if (node.leaf) {
+    for (let i = 0; i < key.length; i++) bytes[at + i] = key.charCodeAt(i);
+    if (leaf) {
       const value = node.value(index);
       writeUint32(bytes, element, node.isBucket(index) ? bucketFlag : 0);
       writeUint32(bytes, element + 4, at - element);
       writeUint32(bytes, element + 8, key.length);
       writeUint32(bytes, element + 12, value.length);
       bytes.set(value, at + key.length);
-      for (let i = 0; i < key.length; i++) bytes[at + i] = key.charCodeAt(i);
       at += key.length + value.length;
     } else {
       writeUint32(bytes, element, at - element);
       writeUint32(bytes, element + 4, key.length);
       writeUint64(bytes, element + 8, node.childId(index));
-      for (let i = 0; i < key.length; i++) bytes[at + i] = key.charCodeAt(i);
       at += key.length;
     }
   }
-  return bytes;
-}
-
-/**
- * Copies a leaf page's first elements to one that has `count`, and their keys and values, which follow the last element without
- * gaps. Returns where those end.
- */
-function copyFront(from: Uint8Array, copied: number, into: Uint8Array, count: number): number {
-  const start = pageHeaderBytes + readPageHeader(from).count * elementBytes;
-  const moved = pageHeaderBytes + count * elementBytes - start;
-  const elementsEnd = pageHeaderBytes + copied * elementBytes;
-  into.set(from.subarray(pageHeaderBytes, elementsEnd), pageHeaderBytes);
-  // An element holds the distance from itself to its key.
-  for (let at = pageHeaderBytes + 4; at < elementsEnd; at += elementBytes)
-    writeUint32(into, at, readUint32(into, at) + moved);
-  const last = elementsEnd - elementBytes;
-  const end = last + readUint32(into, last + 4) + readUint32(into, last + 8) + readUint32(into, last + 12);
-  into.set(from.subarray(start, end - moved), start + moved);
-  return end;
 }
 
 // --- fingerprint

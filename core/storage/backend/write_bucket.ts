@@ -17,8 +17,8 @@
  * are as large as its own.
  */
 import { assert, assertDefined, AssertionError } from '../../base/assert.ts';
-import { type ByteString, compareStrings, emptyByteString } from '../../base/bytes.ts';
-import { pageHeaderBytes, seal, sealBytes } from './page.ts';
+import { type ByteString, compareStrings, emptyByteString, sortFew } from '../../base/bytes.ts';
+import { pageHeaderBytes, sealBytes } from './page.ts';
 import {
   branchKeysMin,
   type BucketReader,
@@ -27,13 +27,12 @@ import {
   Cursor,
   decodeBucketHeader,
   encodeBucketHeader,
-  encodeNode,
   find,
   leafKeysMin,
-  type NodePart,
   type NodeSource,
   type NodeView,
   TreeNode,
+  type WrittenNode,
 } from './tree.ts';
 
 /** bbolt keeps a bucket in its parent's leaf while it takes up to this part of a page. */
@@ -168,7 +167,7 @@ export class WriteBucket implements BucketReader {
   }
 
   private settleOpened(context: Spilling): void {
-    for (const name of [...this.opened.keys()].sort(compareStrings)) {
+    for (const name of sortFew([...this.opened.keys()], compareStrings)) {
       const value = this.opened.get(name)?.settle(context) ?? null;
       if (value !== null) this.writableLeaf(name).put(name, value, true);
     }
@@ -181,10 +180,7 @@ export class WriteBucket implements BucketReader {
   }
 
   private inlineValue(): Uint8Array {
-    const node = this.writableRoot();
-    const bytes = node.size();
-    const page = encodeNode(node, { start: 0, end: node.count, bytes }, 0, 0, bytes);
-    return encodeBucketHeader({ root: 0, sequence: this.sequenceNumber }, page);
+    return encodeBucketHeader({ root: 0, sequence: this.sequenceNumber }, this.writableRoot());
   }
 }
 
@@ -252,15 +248,8 @@ function mergeAt(parent: TreeNode, index: number, context: Rebalancing): boolean
 export interface Spilling extends Rebalancing {
   /** Number of the first of `count` adjacent pages. */
   allocate(count: number): number;
-  write(pageId: number, bytes: Uint8Array): void;
-  /** All of the node is on its page now. */
-  keep(node: TreeNode): void;
-}
-
-interface Written {
-  readonly firstKey: ByteString;
-  readonly pageId: number;
-  readonly page: Uint8Array;
+  /** The node takes `span` pages from this one on, and never changes again. */
+  write(pageId: number, span: number, node: TreeNode): void;
 }
 
 /** Writes a tree and returns the page number of its root: a root that was split gets branches above it. */
@@ -268,52 +257,41 @@ function spillTree(root: TreeNode, fillPercent: number, context: Spilling): numb
   let written = spillNode(root, fillPercent, context);
   while (written.length > 1) {
     const branch = new TreeNode(false, 0);
-    branch.keys = written.map(({ firstKey }) => firstKey);
-    branch.childIds = written.map(({ pageId }) => pageId);
-    branch.nodes = written.map(() => null);
+    branch.replaceChildren(0, 0, written);
     written = spillNode(branch, fillPercent, context);
   }
   return assertDefined(written[0], 'a root page').pageId;
 }
 
 /** Writes the node, and the nodes under it before it, to new pages: the old ones belong to states that may still be needed. */
-function spillNode(node: TreeNode, fillPercent: number, context: Spilling): Written[] {
+function spillNode(node: TreeNode, fillPercent: number, context: Spilling): WrittenNode[] {
   if (!node.leaf) spillChildren(node, fillPercent, context);
   const { pageBytes } = context.pages;
   context.discard(node);
-  const written = splitNode(node, pageBytes, fillPercent).map((part) => {
-    const count = Math.ceil((part.bytes + sealBytes) / pageBytes);
-    const pageId = context.allocate(count);
-    const page = seal(encodeNode(node, part, pageId, count - 1, count * pageBytes), part.bytes);
-    context.write(pageId, page);
-    return { firstKey: part.start < node.count ? node.key(part.start) : emptyByteString, pageId, page };
+  return splitNode(node, pageBytes, fillPercent).map(({ start, end, bytes }) => {
+    const span = Math.ceil((bytes + sealBytes) / pageBytes);
+    const pageId = context.allocate(span);
+    context.write(pageId, span, end - start === node.count ? node : node.part(start, end));
+    return { firstKey: start < node.count ? node.key(start) : emptyByteString, pageId };
   });
-  const [first] = written;
-  if (first !== undefined && written.length === 1) {
-    node.settleAt(first.pageId, first.page);
-    context.keep(node);
-  }
-  return written;
 }
 
 function spillChildren(node: TreeNode, fillPercent: number, context: Spilling): void {
-  if (node.nodes.every((child) => child === null)) return;
-  const { keys, childIds, nodes } = node;
-  node.keys = [];
-  node.childIds = [];
-  for (let index = 0; index < keys.length; index++) {
-    const child = nodes[index] ?? null;
-    if (child === null) {
-      node.keys.push(assertDefined(keys[index], 'the key of a child'));
-      node.childIds.push(assertDefined(childIds[index], 'a child on a page'));
-      continue;
-    }
-    for (const { firstKey, pageId } of spillNode(child, fillPercent, context)) {
-      node.keys.push(firstKey);
-      node.childIds.push(pageId);
-    }
+  for (let index = 0; index < node.count; index++) {
+    const child = node.nodes[index];
+    if (child === null || child === undefined) continue;
+    const written = spillNode(child, fillPercent, context);
+    node.replaceChildren(index, 1, written);
+    index += written.length - 1;
   }
-  node.nodes = node.childIds.map(() => null);
+}
+
+/** Elements [start, end) of a node. */
+interface NodePart {
+  readonly start: number;
+  readonly end: number;
+  /** Bytes they take with a page header. */
+  readonly bytes: number;
 }
 
 /** A page that is split off keeps at least this many keys, whatever their size; so does the rest. */

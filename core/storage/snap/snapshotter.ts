@@ -128,12 +128,13 @@ export const makingSuffix = '.tmp';
 
 /**
  * Gives files their names only when their bytes are durable, so that a name always stands for a whole file. Any number may be
- * under way; they are named in the order of submission.
+ * waiting: one after the other is synced and named, in the order of submission.
  */
 export class Publisher {
   private readonly disk: Disk;
   private readonly stepToken: Token;
-  private readonly underWay: Publication[] = [];
+  /** The first is being synced. */
+  private readonly waiting: Publication[] = [];
 
   /** `stepToken` is this object's own: the member hands its completions to `onDisk`. */
   constructor(disk: Disk, stepToken: Token) {
@@ -143,17 +144,19 @@ export class Publisher {
 
   /** Syncs `making`, renames it to `path`, syncs the directory; then `token` completes: the file is durable under its name. */
   publish(making: string, path: string, token: Token): void {
-    this.underWay.push({ making, path, directory: parentOf(path), token });
-    this.disk.sync(making, this.stepToken);
+    this.waiting.push({ making, path, directory: parentOf(path), token });
+    if (this.waiting.length === 1) this.disk.sync(making, this.stepToken);
   }
 
   /** Tells of a completed sync. True if it was one of the steps. A sync that failed must not be handed over: the member stops. */
   onDisk(token: Token): boolean {
     if (token !== this.stepToken) return false;
-    const next = this.underWay.shift();
-    assert(next !== undefined, 'a completed step of a snapshot was under way');
-    this.disk.rename(next.making, next.path);
-    this.disk.syncDirectory(next.directory, next.token);
+    const done = this.waiting.shift();
+    assert(done !== undefined, 'a completed step of a snapshot was under way');
+    this.disk.rename(done.making, done.path);
+    this.disk.syncDirectory(done.directory, done.token);
+    const next = this.waiting[0];
+    if (next !== undefined) this.disk.sync(next.making, this.stepToken);
     return true;
   }
 }

@@ -178,7 +178,7 @@ export class Wal {
     this.flush();
   }
 
-  /** The token completes when everything saved so far is durable. Syncs complete in the order of their submission. */
+  /** The token completes when everything saved so far is durable, in the order of submission. */
   sync(token: Token): void {
     if (this.ready) this.disk.sync(this.tailPath, token);
     else this.waitingSyncs.push(token);

@@ -4,7 +4,6 @@
  */
 import { type ByteString, compareStrings, emptyByteString } from '../../base/bytes.ts';
 import type { AuthErrorName } from './errors.ts';
-import { isValidPermission } from './permissions.ts';
 import {
   type AuthChange,
   type AuthState,
@@ -120,7 +119,6 @@ export function deleteRole(state: AuthState, name: ByteString): Decision {
 /** Adds a permission, or gives the one on the same keys its type. A role has one type for one (key, end). */
 export function grantPermission(state: AuthState, name: ByteString, permission: Permission | null): Decision {
   if (permission === null) return refuse('permissionNotGiven');
-  if (!isValidPermission(permission)) return refuse('invalidAuthManagement');
   const role = state.roles.get(name);
   if (role === undefined) return refuse('roleNotFound');
   const { key, range_end } = permission;

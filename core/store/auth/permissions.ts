@@ -12,30 +12,33 @@
  *     get [b, e)         refused: nobody granted "ca"
  *     get a, end "\0"    refused: that is every key from a on
  */
-import { type ByteString, compareStrings, emptyByteString } from '../../base/bytes.ts';
-import { type KeyRange, keyRange } from '../mvcc/revision.ts';
+import { type ByteString, compareStrings } from '../../base/bytes.ts';
+import { endsBefore, type KeyRange, keyRange } from '../mvcc/revision.ts';
 import type { AuthErrorName } from './errors.ts';
 import { type AuthState, isRoot, type Permission, type Role, type User } from './records.ts';
 import type { AuthInfo } from './tokens.ts';
 
-/** Every user's access, worked out once for each state of the store, because every request needs it. */
+/** Every user's access: needed by every request, and worked out with the first after a change, since there may be many users and changes. */
 export class PermissionCache {
-  private accesses: ReadonlyMap<ByteString, Access> = new Map();
+  private state: AuthState | null = null;
+  private readonly accesses = new Map<ByteString, Access>();
 
   /** Must be called after every change, and when a state was loaded (etcd issue 14571). */
-  rebuild(state: AuthState): void {
-    const accesses = new Map<ByteString, Access>();
-    state.users.visit(emptyByteString, undefined, (user, name) => {
-      accesses.set(
-        name,
-        accessOf(user, (role) => state.roles.get(role)),
-      );
-      return true;
-    });
-    this.accesses = accesses;
+  reset(state: AuthState): void {
+    this.state = state;
+    this.accesses.clear();
   }
 
-  /** Why the user may not do this to the keys, or null. The state is the one of the last `rebuild`. */
+  private accessFor(name: ByteString): Access | undefined {
+    const known = this.accesses.get(name);
+    const user = this.state?.users.get(name);
+    if (known !== undefined || user === undefined) return known;
+    const access = accessOf(user, (role) => this.state?.roles.get(role));
+    this.accesses.set(name, access);
+    return access;
+  }
+
+  /** Why the user may not do this to the keys, or null. The state is the one of the last `reset`. */
   check(
     state: AuthState,
     info: AuthInfo | null,
@@ -50,7 +53,7 @@ export class PermissionCache {
     const user = state.users.get(info.username);
     if (user === undefined) return 'permissionDenied';
     if (isRoot(user)) return null;
-    const access = this.accesses.get(info.username);
+    const access = this.accessFor(info.username);
     const permitted = access?.[mode].contains(requestedInterval(key, rangeEnd)) === true;
     return permitted ? null : 'permissionDenied';
   }
@@ -65,6 +68,11 @@ export function checkAdmin(state: AuthState, info: AuthInfo | null): AuthErrorNa
   if (info === null || info.username.length === 0) return 'userEmpty';
   const user = state.users.get(info.username);
   return user !== undefined && isRoot(user) ? null : 'permissionDenied';
+}
+
+/** Why the request may not come from nobody in particular, or null. */
+export function checkUser(state: AuthState, info: AuthInfo | null): AuthErrorName | null {
+  return state.enabled && (info === null || info.username.length === 0) ? 'userEmpty' : null;
 }
 
 /** What a user may do, all roles together. */
@@ -83,7 +91,7 @@ export function requestedInterval(key: ByteString, rangeEnd: ByteString | undefi
   return intervalOf(keyRange(key, rangeEnd));
 }
 
-/** A permission on no key is refused when it is granted: on the empty key, or with an end at or before the key. */
+/** One on no key, the empty key or with an end at or before the key, is refused before it is proposed. What is in the log is done. */
 export function isValidPermission({ key, range_end }: Permission): boolean {
   return key.length > 0 && !isEmptyInterval(requestedInterval(key, range_end));
 }
@@ -97,8 +105,9 @@ export function accessOf(user: User, roleOf: (name: ByteString) => Role | undefi
       // An etcd without the check may have stored such ones.
       if (!isValidPermission(permission)) continue;
       const interval = requestedInterval(permission.key, permission.range_end);
-      if (permission.permType !== 'WRITE') read.push(interval);
-      if (permission.permType !== 'READ') write.push(interval);
+      const { permType } = permission;
+      if (permType === 'READ' || permType === 'READWRITE') read.push(interval);
+      if (permType === 'WRITE' || permType === 'READWRITE') write.push(interval);
     }
   }
   return { read: new IntervalUnion(read), write: new IntervalUnion(write) };
@@ -119,11 +128,6 @@ function intervalOf(range: KeyRange): Interval {
 /** Holds no key. */
 function isEmptyInterval({ low, high }: Interval): boolean {
   return high !== null && high <= low;
-}
-
-/** `a` ends before `b` does. Null, no end, comes after every key. */
-function endsBefore(a: ByteString | null, b: ByteString | null): boolean {
-  return a !== null && (b === null || a < b);
 }
 
 /**

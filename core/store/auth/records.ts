@@ -9,14 +9,15 @@ import {
   fromBigEndian64,
   fromText,
 } from '../../base/bytes.ts';
-import { ProtobufError, ProtobufReader, ProtobufWriter } from '../../base/protobuf.ts';
+import { enumNumber, ProtobufReader, ProtobufWriter } from '../../base/protobuf.ts';
 import { SortedMap } from '../../base/sorted_map.ts';
 import type { BatchTx, Reading } from '../../storage/backend/backend.ts';
 import { Buckets } from '../../storage/backend/bucket_names.ts';
 
 /** In the order of their numbers on the wire. */
 export const permissionTypes = ['READ', 'WRITE', 'READWRITE'] as const;
-export type PermissionType = (typeof permissionTypes)[number];
+/** A number that has no name here permits nothing, but is kept. */
+export type PermissionType = (typeof permissionTypes)[number] | number;
 
 /** What a role allows on one key (`range_end` empty), on [key, range_end), or from a key on (`range_end` "\0"). */
 export interface Permission {
@@ -93,7 +94,7 @@ function decodeNoPassword(reader: ProtobufReader): boolean {
 
 /** authpb.Permission as a message of its own; requests carry it, too. */
 function encodePermission(writer: ProtobufWriter, permission: Permission): void {
-  writer.varintNonZero(1, permissionTypes.indexOf(permission.permType));
+  writer.varintNonZero(1, enumNumber(permissionTypes, permission.permType));
   writer.byteStringNonEmpty(2, permission.key);
   writer.byteStringNonEmpty(3, permission.range_end);
 }
@@ -104,18 +105,12 @@ function decodePermission(reader: ProtobufReader): Permission {
   let key = emptyByteString;
   let range_end = emptyByteString;
   while (reader.next()) {
-    if (reader.field === 1) permType = permissionType(reader.int());
+    if (reader.field === 1) permType = reader.enumValue(permissionTypes);
     else if (reader.field === 2) key = reader.byteString();
     else if (reader.field === 3) range_end = reader.byteString();
     else reader.skip();
   }
   return { permType, key, range_end };
-}
-
-function permissionType(value: number): PermissionType {
-  const type = permissionTypes[value];
-  if (type === undefined) throw new ProtobufError(`permType: expected 0 to 2, found ${value}`);
-  return type;
 }
 
 export function encodeRole(role: Role): Uint8Array {

@@ -15,7 +15,7 @@ import { type BugSwitches, noBugs } from '../../bugs.ts';
 import type { Backend } from '../../storage/backend/backend.ts';
 import { answered, type AuthAnswer, type AuthErrorName, refusedWith } from './errors.ts';
 import * as operations from './operations.ts';
-import { checkAdmin, PermissionCache } from './permissions.ts';
+import { checkAdmin, checkUser, PermissionCache } from './permissions.ts';
 import {
   applyAuthChange,
   type AuthState,
@@ -83,7 +83,7 @@ export class AuthStore {
     const view = this.backend.read();
     const state = readAuthState(view);
     view.end();
-    if (!this.bugs.has('permissions-not-reloaded')) this.permissions.rebuild(state);
+    if (!this.bugs.has('permissions-not-reloaded')) this.permissions.reset(state);
     return state;
   }
 
@@ -150,7 +150,7 @@ export class AuthStore {
     const tx = this.bugs.has('auth-applied-twice') ? this.backend.lock() : this.backend.lockForApply();
     this.state = applyAuthChange(tx, this.state, change);
     this.backend.unlock();
-    this.permissions.rebuild(this.state);
+    this.permissions.reset(this.state);
     if (change.enabled === true) this.tokens.enable();
     if (change.enabled === false) this.tokens.disable();
     if (change.signsOut !== undefined) this.tokens.invalidateUser(change.signsOut);
@@ -189,9 +189,9 @@ export class AuthStore {
     return role === undefined ? refusedWith('roleNotFound') : answered(role.keyPermission);
   }
 
-  /** Names, ascending. */
+  /** Names, ascending; as in etcd, without those that begin with the byte 0xff, though there may be some. */
   roleList(): readonly ByteString[] {
-    return namesOf(this.state.roles);
+    return namesOf(this.state.roles).filter((name) => name < '\xff');
   }
 
   // --- who may do what; at apply, for reads of one member at the moment of reading
@@ -212,6 +212,11 @@ export class AuthStore {
   /** Managing auth (but `checkUserGet`, `checkRoleGet`), members, alarms and the like. */
   checkAdmin(info: AuthInfo | null): AuthErrorName | null {
     return checkAdmin(this.state, info);
+  }
+
+  /** To be signed in is enough. */
+  checkUser(info: AuthInfo | null): AuthErrorName | null {
+    return checkUser(this.state, info);
   }
 
   /** Users may look at themselves. A request without a user counts as one of the user with the empty name, as in etcd. */

@@ -70,7 +70,7 @@ export const unprotectedHasher: PasswordHasher = {
 };
 
 /** etcd: simpleTokenTTL. Each use starts it anew. */
-const simpleTokenTtlSeconds = 300;
+export const simpleTokenTtlSeconds = 300;
 
 const letters = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ';
 const lettersPerToken = 16;

@@ -53,6 +53,8 @@ export interface LessorOptions {
   /** Keep what checkpoints say in the backend, too (etcd: ...-checkpoint-persist). Off by default. */
   readonly persistCheckpoints?: boolean;
   readonly checkpointIntervalMs?: number;
+  /** Checkpoints in one log entry. */
+  readonly checkpointBatchMax?: number;
   readonly bugs?: BugSwitches;
 }
 
@@ -60,6 +62,7 @@ export class Lessor implements LeaseAttachments {
   private readonly options: LessorOptions;
   private readonly bugs: BugSwitches;
   private readonly checkpointIntervalMs: number;
+  private readonly checkpointBatchMax: number;
   private backend: LeaseBackend | null = null;
   private readonly leases = new Map<LeaseId, LeaseState>();
   private readonly leaseOfKey = new Map<ByteString, LeaseId>();
@@ -72,6 +75,7 @@ export class Lessor implements LeaseAttachments {
     this.options = options;
     this.bugs = options.bugs ?? noBugs;
     this.checkpointIntervalMs = options.checkpointIntervalMs ?? leaseCheckpointIntervalMs;
+    this.checkpointBatchMax = options.checkpointBatchMax ?? leaseCheckpointBatchMax;
   }
 
   /**
@@ -284,7 +288,7 @@ export class Lessor implements LeaseAttachments {
     const taken: LeaseCheckpoint[] = [];
     let due = this.dueCheckpoints.first;
     for (; due !== undefined && due.atMs <= nowMs; due = this.dueCheckpoints.first) {
-      if (taken.length === leaseCheckpointBatchMax) break;
+      if (taken.length === this.checkpointBatchMax) break;
       const lease = this.leases.get(due.id) as LeaseState;
       // Once more if the entry gets lost; if it is applied, the interval starts again.
       this.dueCheckpoints.set(due.id, nowMs + this.checkpointIntervalMs);

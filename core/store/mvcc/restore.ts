@@ -46,12 +46,13 @@ export function restoreState(
   leases: LeaseAttachments,
   pass: Failpoint<CompactionSite>,
   bugs: BugSwitches,
+  cacheBytesMax: number,
 ): StoreState {
   const tx = backend.lock();
   tx.createBucket(Buckets.key);
   tx.createBucket(Buckets.meta);
   backend.unlock();
-  const state = newStoreState(backend, leases, pass, bugs);
+  const state = newStoreState(backend, leases, pass, bugs, cacheBytesMax);
   const view = backend.read();
   const finished = readCompactRevision(view, finishedCompactKey);
   const scheduled = readCompactRevision(view, scheduledCompactKey);

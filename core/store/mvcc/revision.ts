@@ -16,6 +16,7 @@
 import { AssertionError } from '../../base/assert.ts';
 import { type ByteString, crc32c, emptyByteString, fromBytes, toHex, toBytes } from '../../base/bytes.ts';
 import { ProtobufError, ProtobufReader, type ProtobufWriter } from '../../base/protobuf.ts';
+import { SortedMap } from '../../base/sorted_map.ts';
 import { Buckets } from '../../storage/backend/bucket_names.ts';
 
 /**
@@ -66,6 +67,62 @@ export function keyRange(key: ByteString, rangeEnd?: ByteString): KeyRange {
 export function rangeCovers(range: KeyRange, key: ByteString): boolean {
   if (range.kind === 'point') return key === range.key;
   return key >= range.low && (range.high === null || key < range.high);
+}
+
+/** Whether one of the keys is in the range. */
+export function coversAny(range: KeyRange, keys: SortedMap<ByteString, unknown>): boolean {
+  if (range.kind === 'point') return keys.get(range.key) !== undefined;
+  const key = keys.ceiling(range.low)?.[0];
+  return key !== undefined && endsBefore(key, range.high);
+}
+
+/** Whether one end of an interval lies before another. Null, no end, comes after every key. */
+export function endsBefore(a: ByteString | null, b: ByteString | null): boolean {
+  return a !== null && (b === null || a < b);
+}
+
+/** Keys given by ranges that may overlap, however many: each question takes log n. */
+export class KeySet {
+  /** Intervals with gaps between them: where each begins, and its end. */
+  private readonly parts = new SortedMap<ByteString, ByteString | null>();
+
+  get size(): number {
+    return this.parts.size;
+  }
+
+  add(range: KeyRange): void {
+    let { low, high } = range.kind === 'span' ? range : { low: range.key, high: afterKey(range.key) };
+    if (high !== null && high <= low) return;
+    const before = this.parts.floor(low);
+    if (before !== undefined && !endsBefore(before[1], low)) low = before[0];
+    // Each part that it touches becomes a part of it, and is never met again.
+    for (let next = this.parts.ceiling(low); next !== undefined; next = this.parts.ceiling(low)) {
+      if (endsBefore(high, next[0])) break;
+      if (endsBefore(high, next[1])) high = next[1];
+      this.parts.delete(next[0]);
+    }
+    this.parts.set(low, high);
+  }
+
+  has(key: ByteString): boolean {
+    const part = this.parts.floor(key);
+    return part !== undefined && endsBefore(key, part[1]);
+  }
+
+  /** Apart from each other, ascending. */
+  ranges(): readonly KeyRange[] {
+    const ranges: KeyRange[] = [];
+    this.parts.visit(emptyByteString, undefined, (high, low) => {
+      ranges.push({ kind: 'span', low, high });
+      return true;
+    });
+    return ranges;
+  }
+}
+
+/** The next possible key. */
+function afterKey(key: ByteString): ByteString {
+  return `${key}\0` as ByteString;
 }
 
 export function encodeKeyValue(writer: ProtobufWriter, kv: KeyValue): void {
@@ -306,7 +363,7 @@ export function newStateDigest(): StateDigest {
 }
 
 /** Two 32-bit hashes of one pair, as int32. */
-interface PairHash {
+export interface PairHash {
   readonly low: number;
   readonly high: number;
 }

@@ -24,7 +24,7 @@
  */
 import { assert, assertDefined } from '../../base/assert.ts';
 import { type ByteString, compareStrings } from '../../base/bytes.ts';
-import { ProtobufReader, ProtobufWriter } from '../../base/protobuf.ts';
+import { ProtobufReader } from '../../base/protobuf.ts';
 import { SortedMap } from '../../base/sorted_map.ts';
 import type { BugSwitches } from '../../bugs.ts';
 import { pairCacheBytesMax } from '../../limits.ts';
@@ -66,8 +66,6 @@ export interface StoreState {
   readonly compactions: Compaction[];
   /** Of the latest finished compactions, oldest first. */
   readonly compactionHashes: KvHash[];
-  /** For one record at a time. */
-  readonly writer: ProtobufWriter;
   /** The open write transaction's, null if there is none. */
   batch: BatchTx | null;
 }
@@ -77,6 +75,7 @@ export function newStoreState(
   leases: LeaseAttachments,
   pass: Failpoint<CompactionSite>,
   bugs: BugSwitches,
+  cacheBytesMax: number,
 ): StoreState {
   return {
     backend,
@@ -87,11 +86,10 @@ export function newStoreState(
     compactRevision: notCompacted,
     finishedCompactRevision: notCompacted,
     index: new TreeIndex(),
-    pairs: new PairCache(),
+    pairs: new PairCache(cacheBytesMax),
     digest: newStateDigest(),
     compactions: [],
     compactionHashes: [],
-    writer: new ProtobufWriter(),
     batch: null,
   };
 }

@@ -13,8 +13,9 @@
  */
 import { assert } from '../../base/assert.ts';
 import type { ByteString } from '../../base/bytes.ts';
+import { ProtobufWriter } from '../../base/protobuf.ts';
 import { type BugSwitches, noBugs } from '../../bugs.ts';
-import { compactionBatchLimit } from '../../limits.ts';
+import { compactionBatchLimit, pairCacheBytesMax, sharedEntries, sharedEntryBytesMax } from '../../limits.ts';
 import { type Failpoint, noFailpoint } from '../../ports.ts';
 import type { Backend, BatchTx } from '../../storage/backend/backend.ts';
 import { Buckets } from '../../storage/backend/bucket_names.ts';
@@ -35,6 +36,7 @@ import {
   KvHasher,
   type LeaseId,
   noLease,
+  type PairHash,
   parseRevisionKey,
   removePair,
   type Revision,
@@ -74,6 +76,7 @@ export class MvccStore implements ReadView {
    */
   onWrite: WriteListener | null = null;
   private readonly leases: LeaseAttachments;
+  private readonly cacheBytesMax: number;
   private state: StoreState;
 
   private constructor(
@@ -81,9 +84,11 @@ export class MvccStore implements ReadView {
     leases: LeaseAttachments,
     pass: Failpoint<CompactionSite>,
     bugs: BugSwitches,
+    cacheBytesMax: number,
   ) {
     this.leases = leases;
-    this.state = restoreState(backend, leases, pass, bugs);
+    this.cacheBytesMax = cacheBytesMax;
+    this.state = restoreState(backend, leases, pass, bugs, cacheBytesMax);
   }
 
   /** Takes over what the backend holds. Throws MvccError. */
@@ -92,15 +97,16 @@ export class MvccStore implements ReadView {
     leases: LeaseAttachments = noAttachments,
     failpoint: Failpoint<CompactionSite> = noFailpoint,
     bugs: BugSwitches = noBugs,
+    cacheBytesMax = pairCacheBytesMax,
   ): MvccStore {
-    return new MvccStore(backend, leases, failpoint, bugs);
+    return new MvccStore(backend, leases, failpoint, bugs, cacheBytesMax);
   }
 
   /** Replaces everything by what another backend holds: a snapshot was received. Throws MvccError. */
   restore(backend: Backend): void {
     assert(this.state.batch === null, 'no restore within a write transaction');
     const { pass, bugs } = this.state;
-    this.state = restoreState(backend, this.leases, pass, bugs);
+    this.state = restoreState(backend, this.leases, pass, bugs, this.cacheBytesMax);
   }
 
   get currentRevision(): number {
@@ -251,13 +257,20 @@ export class WriteTxn implements ReadView {
     addPut(index, revision);
     index.lease = lease;
     const { created: create_revision, version } = index;
-    const kv: KeyValue = { key, create_revision, mod_revision: revision.main, version, value, lease };
-    const hash = hashPair(kv);
-    index.hashLow = hash.low;
-    index.hashHigh = hash.high;
-    addPair(digest, hash.low, hash.high);
-    this.record({ revision, tombstone: false, kv });
-    pairs.set(index, kv);
+    const change = putChange(revision, {
+      key,
+      create_revision,
+      mod_revision: revision.main,
+      version,
+      value,
+      lease,
+    });
+    const { low, high } = change.hash;
+    index.hashLow = low;
+    index.hashHigh = high;
+    addPair(digest, low, high);
+    this.record(change);
+    pairs.set(index, change.record.kv);
     if (previousLease !== noLease) leases.detach(previousLease, key);
     if (lease !== noLease) leases.attach(lease, key);
     return revision.main;
@@ -281,7 +294,7 @@ export class WriteTxn implements ReadView {
     removePair(this.state.digest, index.hashLow, index.hashHigh);
     addTombstone(index, revision);
     index.lease = noLease;
-    this.record({ revision, tombstone: true, kv: tombstoneOf(key) });
+    this.record(changeOf({ revision, tombstone: true, kv: tombstoneOf(key) }));
     if (lease !== noLease) this.state.leases.detach(lease, key);
   }
 
@@ -290,12 +303,8 @@ export class WriteTxn implements ReadView {
     return { main: this.state.revision + 1, sub: this.changes.length };
   }
 
-  private record(record: RevisionRecord): void {
-    const { writer } = this.state;
-    writer.reset();
-    encodeKeyValue(writer, record.kv);
-    const key = revisionKey(record.revision, record.tombstone);
-    this.batch.putSequential(Buckets.key, key, writer.finish());
+  private record({ record, key, bytes }: Change): void {
+    this.batch.putSequential(Buckets.key, key, bytes);
     this.changes.push(record);
   }
 
@@ -310,6 +319,52 @@ export class WriteTxn implements ReadView {
     if (this.changes.length > 0) this.notify(currentRevision, this.changes);
     return currentRevision;
   }
+}
+
+/** What a change stores, and where. Nobody may change any of it. */
+interface Change {
+  readonly record: RevisionRecord;
+  readonly key: ByteString;
+  readonly bytes: Uint8Array;
+}
+
+const writer = new ProtobufWriter();
+
+function changeOf(record: RevisionRecord): Change {
+  writer.reset();
+  encodeKeyValue(writer, record.kv);
+  return { record, key: revisionKey(record.revision, record.tombstone), bytes: writer.finish() };
+}
+
+interface PutChange extends Change {
+  readonly hash: PairHash;
+}
+
+const latestPuts: (PutChange | undefined)[] = new Array<undefined>(sharedEntries).fill(undefined);
+
+/**
+ * The members of a simulated cluster put the same pairs within moments: whoever puts an equal one has what the first has made. One that differs
+ * in anything, by a bug or on a damaged disk, is a change of its own.
+ */
+function putChange(revision: Revision, kv: KeyValue): PutChange {
+  const slot = (revision.main + revision.sub) % sharedEntries;
+  const known = latestPuts[slot];
+  if (known !== undefined && known.record.revision.sub === revision.sub && isSamePair(known.record.kv, kv))
+    return known;
+  const change = { ...changeOf({ revision, tombstone: false, kv }), hash: hashPair(kv) };
+  if (kv.value.length <= sharedEntryBytesMax) latestPuts[slot] = change;
+  return change;
+}
+
+function isSamePair(a: KeyValue, b: KeyValue): boolean {
+  return (
+    a.mod_revision === b.mod_revision &&
+    a.create_revision === b.create_revision &&
+    a.version === b.version &&
+    a.lease === b.lease &&
+    a.key === b.key &&
+    a.value === b.value
+  );
 }
 
 /** Hashes up to and including a readable revision; reads all that is stored. */

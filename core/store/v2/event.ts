@@ -1,6 +1,14 @@
 /** The answers of the v2 API: what an operation did to which node, or why it was refused. */
 import type { ByteString } from '../../base/bytes.ts';
-import { formatTime, jsonObject, jsonString } from './json.ts';
+import {
+  formatTime,
+  jsonObject,
+  jsonString,
+  listPieces,
+  nestedText,
+  objectPieces,
+  type Pieces,
+} from './json.ts';
 
 export const v2Actions = [
   'get',
@@ -55,6 +63,26 @@ export function bareNode(key: ByteString, modifiedIndex: number, createdIndex: n
   };
 }
 
+/**
+ * The view of a node and of all below it, made from whatever holds them; directories may lie in each other however deep, so nothing here
+ * that walks through them calls itself.
+ */
+export function viewTree<From>(
+  root: From,
+  viewOf: (from: From) => NodeView,
+  below: (from: From) => readonly From[],
+): NodeView {
+  const open: { readonly from: From; readonly nodes: NodeView[] }[] = [];
+  const show = (from: From): NodeView => {
+    const nodes: NodeView[] = [];
+    open.push({ from, nodes });
+    return { ...viewOf(from), nodes };
+  };
+  const whole = show(root);
+  for (const { from, nodes } of open) for (const one of below(from)) nodes.push(show(one));
+  return whole;
+}
+
 /** The event's own place in the history. */
 export function eventIndex(event: V2Event): number {
   return event.node.modifiedIndex;
@@ -75,14 +103,18 @@ export function eventJson(event: V2Event): ByteString {
   ]);
 }
 
-function nodeJson(node: NodeView): ByteString {
-  return jsonObject([
+function nodeJson(whole: NodeView): string {
+  return nestedText(whole, nodePieces);
+}
+
+function nodePieces(node: NodeView): Pieces<NodeView> {
+  return objectPieces([
     ['key', node.key === '' ? null : jsonString(node.key)],
     ['value', node.value === null ? null : jsonString(node.value)],
     ['dir', node.dir ? 'true' : null],
     ['expiration', node.expirationNs === null ? null : `"${formatTime(node.expirationNs)}"`],
     ['ttl', numberOrNothing(node.ttlSeconds)],
-    ['nodes', node.nodes.length === 0 ? null : `[${node.nodes.map(nodeJson).join(',')}]`],
+    ['nodes', node.nodes.length === 0 ? null : listPieces(node.nodes)],
     ['modifiedIndex', numberOrNothing(node.modifiedIndex)],
     ['createdIndex', numberOrNothing(node.createdIndex)],
   ]);
@@ -103,9 +135,10 @@ export function withoutPrefix(event: V2Event, prefix: ByteString): V2Event {
   };
 }
 
-function nodeWithoutPrefix(node: NodeView, prefix: ByteString): NodeView {
-  const key = node.key.startsWith(prefix) ? (node.key.slice(prefix.length) as ByteString) : node.key;
-  return { ...node, key, nodes: node.nodes.map((child) => nodeWithoutPrefix(child, prefix)) };
+function nodeWithoutPrefix(whole: NodeView, prefix: ByteString): NodeView {
+  const shorter = (node: NodeView): NodeView =>
+    node.key.startsWith(prefix) ? { ...node, key: node.key.slice(prefix.length) as ByteString } : node;
+  return viewTree(whole, shorter, ({ nodes }) => nodes);
 }
 
 /** The v2 API's numbers, by the names of its documentation. */

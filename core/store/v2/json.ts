@@ -8,29 +8,50 @@ const plain = /^[ !#-%'-;=?-[\]-\x7f]*$/;
 
 export function jsonString(bytes: ByteString): string {
   if (plain.test(bytes)) return `"${bytes}"`;
-  let out = '"';
-  let at = 0;
-  while (at < bytes.length) {
-    const { point, length } = decodeRune(bytes, at);
-    out +=
-      point < 0x80 ? escapeAscii(point, bytes.charAt(at)) : escapeRune(point, bytes.slice(at, at + length));
+  const out = new Uint8Array(escapeInto(null, bytes));
+  escapeInto(out, bytes);
+  return `"${fromBytes(out)}"`;
+}
+
+/** How long `jsonString` makes it, without its quotes. */
+export function jsonLength(bytes: ByteString): number {
+  return plain.test(bytes) ? bytes.length : escapeInto(null, bytes);
+}
+
+const asciiEscapes = Array.from({ length: 0x80 }, (_, code) => {
+  const character = String.fromCharCode(code);
+  return plain.test(character) ? null : escapeAscii(code, character);
+});
+
+/** Returns the length; null: only that. Not into a text: one that grows by a letter at a time takes 30 bytes for each. */
+function escapeInto(out: Uint8Array | null, bytes: ByteString): number {
+  let end = 0;
+  for (let at = 0; at < bytes.length;) {
+    const first = bytes.charCodeAt(at);
+    const rune = first < 0x80 ? null : decodeRune(bytes, at);
+    const length = rune === null ? 1 : rune.length;
+    const escape = rune === null ? (asciiEscapes[first] ?? null) : escapeRune(rune.point);
+    const count = escape === null ? length : escape.length;
+    if (out !== null)
+      for (let i = 0; i < count; i++)
+        out[end + i] = escape === null ? bytes.charCodeAt(at + i) : escape.charCodeAt(i);
+    end += count;
     at += length;
   }
-  return `${out}"`;
+  return end;
 }
 
 function escapeAscii(point: number, character: string): string {
-  if (point < 0) return '\\ufffd';
   if (character === '"' || character === '\\') return `\\${character}`;
   if (character === '\n') return '\\n';
   if (character === '\r') return '\\r';
   if (character === '\t') return '\\t';
-  const escaped = point < 0x20 || character === '<' || character === '>' || character === '&';
-  return escaped ? `\\u00${point.toString(16).padStart(2, '0')}` : character;
+  return `\\u00${point.toString(16).padStart(2, '0')}`;
 }
 
-function escapeRune(point: number, bytes: string): string {
-  return point === 0x2028 || point === 0x2029 ? `\\u${point.toString(16)}` : bytes;
+function escapeRune(point: number): string | null {
+  if (point < 0) return '\\ufffd';
+  return point === 0x2028 || point === 0x2029 ? `\\u${point.toString(16)}` : null;
 }
 
 /** An object with its fields in this order. A field whose text is null is left out (Go: omitempty). */
@@ -38,6 +59,42 @@ export function jsonObject(fields: readonly (readonly [name: string, text: strin
   const parts: string[] = [];
   for (const [name, text] of fields) if (text !== null) parts.push(`"${name}":${text}`);
   return `{${parts.join(',')}}` as ByteString;
+}
+
+/** A text with parts in it that are still to be written, such as the nodes that a node holds. */
+export type Pieces<Part> = readonly (string | Part)[];
+
+/** The whole text. Parts may lie in each other however deep. */
+export function nestedText<Part extends object>(
+  whole: Part,
+  piecesOf: (part: Part) => Pieces<Part>,
+): ByteString {
+  const texts: string[] = [];
+  const open: (string | Part)[] = [whole];
+  for (let next = open.pop(); next !== undefined; next = open.pop()) {
+    if (typeof next === 'string') texts.push(next);
+    else for (const piece of piecesOf(next).toReversed()) open.push(piece);
+  }
+  return texts.join('') as ByteString;
+}
+
+/** As `jsonObject`, with parts in its fields. */
+export function objectPieces<Part>(
+  fields: readonly (readonly [name: string, text: string | Pieces<Part> | null])[],
+): Pieces<Part> {
+  const pieces: (string | Part)[] = [];
+  for (const [name, text] of fields) {
+    if (text === null) continue;
+    pieces.push(`${pieces.length === 0 ? '{' : ','}"${name}":`);
+    if (typeof text === 'string') pieces.push(text);
+    else for (const piece of text) pieces.push(piece);
+  }
+  pieces.push(pieces.length === 0 ? '{}' : '}');
+  return pieces;
+}
+
+export function listPieces<Part>(parts: readonly Part[]): Pieces<Part> {
+  return ['[', ...parts.flatMap((part, at) => (at === 0 ? [part] : [',', part])), ']'];
 }
 
 interface Rune {
@@ -158,6 +215,9 @@ const shownMax = 40;
 /** How an unexpected value is named in an error. */
 function described(value: unknown): string {
   if (value === undefined) return 'nothing';
+  // Of what may hold anything, as deep as it likes, only the kind.
+  if (Array.isArray(value)) return value.length === 0 ? '[]' : '[...]';
+  if (typeof value === 'object' && value !== null) return '{...}';
   const text = JSON.stringify(value);
   return text.length > shownMax ? `${text.slice(0, shownMax)}...` : text;
 }
@@ -190,8 +250,11 @@ export class JsonPlace {
 
   /** The names that lead here, as `Root.Children.a` or `Events[3]`. */
   get where(): string {
-    const above = this.parent?.where ?? '';
-    return above === '' || this.name.startsWith('[') ? above + this.name : `${above}.${this.name}`;
+    const names = [this.name];
+    for (let place = this.parent; place !== null; place = place.parent) names.push(place.name);
+    return names
+      .toReversed()
+      .reduce((above, name) => (above === '' || name.startsWith('[') ? above + name : `${above}.${name}`));
   }
 
   get isNull(): boolean {

@@ -3,7 +3,7 @@
  * and must come to the same tree, so nothing here asks a clock: times come with the request.
  */
 import { assert } from '../../base/assert.ts';
-import { type ByteString, emptyByteString } from '../../base/bytes.ts';
+import { type ByteString, emptyByteString, fromText, toText } from '../../base/bytes.ts';
 import { ProtobufError, ProtobufReader, ProtobufWriter } from '../../base/protobuf.ts';
 import { V2Error, type V2Event } from './event.ts';
 import type { Expiry, V2Store } from './store.ts';
@@ -169,7 +169,8 @@ export type ReadV2 =
  * seconds left that events tell. Writes of member attributes and of the cluster's version concern the membership as well: see
  * `membershipWriteOf`.
  */
-export function applyV2(store: V2Store, request: V2Request, nowNs: bigint): AppliedV2 {
+export function applyV2(store: V2Store, given: V2Request, nowNs: bigint): AppliedV2 {
+  const request = asSaved(given);
   const { method, path, recursive } = request as { method: string } & V2Request;
   if (method === 'SYNC') return { kind: 'synced', expired: store.deleteExpiredKeys(request.time, nowNs) };
   if (method === 'PUT') return answered(() => put(store, request, nowNs));
@@ -179,8 +180,16 @@ export function applyV2(store: V2Store, request: V2Request, nowNs: bigint): Appl
   return { kind: 'unknownMethod' };
 }
 
+/** What it may add to the store's tree. */
+export function bytesAddedBy(store: V2Store, given: V2Request): number {
+  if (!['PUT', 'POST'].includes(given.method)) return 0;
+  const { path, val } = asSaved(given);
+  return store.bytesToWrite(path, val);
+}
+
 /** Answers a GET or HEAD from this member's own store: with what it holds, or, for `wait`, with a watcher. */
-export function readV2(store: V2Store, request: V2Request, nowNs: bigint): ReadV2 {
+export function readV2(store: V2Store, given: V2Request, nowNs: bigint): ReadV2 {
+  const request = asSaved(given);
   const { path, recursive, stream, wait, since } = request;
   if (!wait) return answered(() => store.get(path, recursive, nowNs));
   try {
@@ -189,6 +198,16 @@ export function readV2(store: V2Store, request: V2Request, nowNs: bigint): ReadV
   } catch (error) {
     return refusal(error);
   }
+}
+
+/**
+ * Bytes that are no text become U+FFFD at once, as they would in the JSON of a snapshot: a member that starts from one must have the same tree
+ * as the others.
+ */
+function asSaved(request: V2Request): V2Request {
+  const saved = (bytes: ByteString): ByteString => fromText(toText(bytes));
+  const { path, val, prevValue } = request;
+  return { ...request, path: saved(path), val: saved(val), prevValue: saved(prevValue) };
 }
 
 function answered(run: () => V2Event): { kind: 'event'; event: V2Event } | { kind: 'error'; error: V2Error } {

@@ -3,8 +3,18 @@
  * for byte as etcd does; read with the defaults that etcd's decoder has for what is left out.
  */
 import { type ByteString, emptyByteString, toBytes } from '../../base/bytes.ts';
-import { eventJson, type NodeView, v2Actions, type V2Event } from './event.ts';
-import { formatTime, jsonObject, JsonPlace, jsonString, parseTime, zeroTimeText } from './json.ts';
+import { eventJson, type NodeView, v2Actions, type V2Event, viewTree } from './event.ts';
+import {
+  formatTime,
+  jsonObject,
+  JsonPlace,
+  jsonString,
+  nestedText,
+  objectPieces,
+  parseTime,
+  type Pieces,
+  zeroTimeText,
+} from './json.ts';
 import {
   childPath,
   type DirectoryNode,
@@ -43,7 +53,7 @@ export function saveStore(store: SavedStore): Uint8Array {
     ['LastIndex', `${lastIndex}`],
   ]);
   const text = jsonObject([
-    ['Root', nodeJson(store.root)],
+    ['Root', nestedText<TreeNode>(store.root, nodePieces)],
     ['WatcherHub', jsonObject([['EventHistory', history]])],
     ['CurrentIndex', `${store.currentIndex}`],
     ['Stats', store.stats.json(0)],
@@ -52,20 +62,21 @@ export function saveStore(store: SavedStore): Uint8Array {
   return toBytes(text);
 }
 
-function nodeJson(node: TreeNode): ByteString {
-  return jsonObject([
+function nodePieces(node: TreeNode): Pieces<TreeNode> {
+  return objectPieces<TreeNode>([
     ['Path', jsonString(node.path)],
     ['CreatedIndex', `${node.createdIndex}`],
     ['ModifiedIndex', `${node.modifiedIndex}`],
     ['ExpireTime', `"${node.expireNs === null ? zeroTimeText : formatTime(node.expireNs)}"`],
     ['Value', jsonString(node.value)],
-    ['Children', isDirectory(node) ? childrenJson(node) : 'null'],
+    ['Children', isDirectory(node) ? childrenPieces(node) : 'null'],
   ]);
 }
 
-function childrenJson(node: DirectoryNode): string {
-  const parts = sortedChildren(node).map(([name, child]) => `${jsonString(name)}:${nodeJson(child)}`);
-  return `{${parts.join(',')}}`;
+function childrenPieces(node: DirectoryNode): Pieces<TreeNode> {
+  return objectPieces<TreeNode>(
+    sortedChildren(node).map(([name, child]) => [jsonString(name).slice(1, -1), [child]]),
+  );
 }
 
 const currentFormat = 2;
@@ -96,10 +107,24 @@ function readRoot(place: JsonPlace, owner: Owner, namespaces: readonly ByteStrin
   return root;
 }
 
+/** The node and all below it, which may be directories in directories however deep. */
 function readNode(place: JsonPlace, path: ByteString, owner: Owner): TreeNode {
+  const open: { readonly node: TreeNode; readonly below: JsonPlace }[] = [];
+  const read = (at: JsonPlace, ownPath: ByteString): TreeNode => {
+    const node = readOne(at, ownPath, owner);
+    if (isDirectory(node)) open.push({ node, below: at.field('Children') });
+    return node;
+  };
+  const whole = read(place, path);
+  for (const { node, below } of open)
+    for (const [name, child] of below.fields())
+      node.children?.set(name, read(child, childPath(node.path, name)));
+  return whole;
+}
+
+function readOne(place: JsonPlace, path: ByteString, owner: Owner): TreeNode {
   const written = place.field('Path').text(path);
   if (written !== path) throw place.field('Path').fail(JSON.stringify(path));
-  const below = place.field('Children');
   return {
     owner,
     path,
@@ -107,16 +132,8 @@ function readNode(place: JsonPlace, path: ByteString, owner: Owner): TreeNode {
     modifiedIndex: place.field('ModifiedIndex').count(0),
     expireNs: readTime(place.field('ExpireTime')),
     value: place.field('Value').text(emptyByteString),
-    children: below.isNull ? null : readChildren(below, path, owner),
+    children: place.field('Children').isNull ? null : new Map<ByteString, TreeNode>(),
   };
-}
-
-function readChildren(place: JsonPlace, path: ByteString, owner: Owner): Map<ByteString, TreeNode> {
-  const children = new Map<ByteString, TreeNode>();
-  for (const [name, child] of place.fields()) {
-    children.set(name, readNode(child, childPath(path, name), owner));
-  }
-  return children;
 }
 
 function readTime(place: JsonPlace): bigint | null {
@@ -171,16 +188,22 @@ function readSlot(place: JsonPlace): V2Event | null {
   };
 }
 
-function readView(place: JsonPlace): NodeView {
+function readView(whole: JsonPlace): NodeView {
+  return viewTree(whole, readOneView, (place) => {
+    const nodes = place.field('nodes');
+    return nodes.isNull ? [] : nodes.items();
+  });
+}
+
+function readOneView(place: JsonPlace): NodeView {
   const value = place.field('value');
-  const nodes = place.field('nodes');
   return {
     key: place.field('key').text(emptyByteString),
     value: value.isNull ? null : value.text(emptyByteString),
     dir: place.field('dir').flag(),
     expirationNs: readTime(place.field('expiration')),
     ttlSeconds: place.field('ttl').integer(0),
-    nodes: nodes.isNull ? [] : nodes.items().map(readView),
+    nodes: [],
     modifiedIndex: place.field('modifiedIndex').count(0),
     createdIndex: place.field('createdIndex').count(0),
   };

@@ -72,6 +72,16 @@ export class V2Store {
     return this.hub.count;
   }
 
+  /** About what its tree takes in a snapshot. */
+  get treeBytes(): number {
+    return this.keys.bytes;
+  }
+
+  /** What a write may add to that. */
+  bytesToWrite(path: ByteString, value: ByteString): number {
+    return this.keys.bytesToWrite(cleanPath(path), value);
+  }
+
   /** Whether a SYNC could have anything to do. */
   hasExpiringKeys(): boolean {
     return this.keys.hasExpiring;

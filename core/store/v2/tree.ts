@@ -7,8 +7,8 @@
 import { assert } from '../../base/assert.ts';
 import { type ByteString, compareStrings, emptyByteString } from '../../base/bytes.ts';
 import { SortedMap } from '../../base/sorted_map.ts';
-import type { NodeView } from './event.ts';
-import { nsPerSecond } from './json.ts';
+import { type NodeView, viewTree } from './event.ts';
+import { jsonLength, nsPerSecond } from './json.ts';
 
 /** 2000-01-01: what etcd makes with an earlier expiry never expires; such times come out of overflown TTLs. */
 const expireNsMin = 946_684_800_000_000_000n;
@@ -55,6 +55,26 @@ export class Keyspace {
     return this.tree.find(path);
   }
 
+  /** About what the tree takes in a snapshot. */
+  get bytes(): number {
+    return this.tree.bytes;
+  }
+
+  /** What a write may add to that, with the directories that it makes. */
+  bytesToWrite(path: ByteString, value: ByteString): number {
+    const found = this.find(path);
+    if (!isDeadEnd(found) && !isDirectory(found))
+      return Math.max(0, jsonLength(value) - jsonLength(found.value));
+    const firstNew = isDeadEnd(found) ? found.at : path;
+    let pathBytes = jsonLength(firstNew);
+    let bytes = nodeBytes({ path: firstNew, value });
+    for (const name of pathParts(path).slice(pathParts(firstNew).length)) {
+      pathBytes += 1 + jsonLength(name);
+      bytes += emptyNodeBytes + pathBytes;
+    }
+    return bytes;
+  }
+
   /** Takes on a tree whose nodes are never changed. */
   reset(root: DirectoryNode, index: number): void {
     this.tree.reset(root);
@@ -77,7 +97,7 @@ export class Keyspace {
     if (standing !== undefined) {
       if (!replace) return { kind: 'taken' };
       if (isDirectory(standing)) return { kind: 'isDirectory' };
-      this.expiries().remove(standing);
+      this.forget(standing);
     }
     const until = expireNs !== null && expireNs < expireNsMin ? null : expireNs;
     const node = this.tree.put((owner) =>
@@ -96,6 +116,7 @@ export class Keyspace {
     node.expireNs = expireNs;
     this.expiries().add(node);
     if (!isDirectory(node)) {
+      this.tree.bytes += jsonLength(value) - jsonLength(node.value);
       node.value = value;
       node.modifiedIndex = this.index;
     }
@@ -106,7 +127,12 @@ export class Keyspace {
   remove(node: TreeNode): void {
     this.index++;
     this.tree.remove(node.path);
-    for (const gone of nodesUpTo(node)) this.expiries().remove(gone);
+    for (const gone of nodesUpTo(node)) this.forget(gone);
+  }
+
+  private forget(node: TreeNode): void {
+    this.expiries().remove(node);
+    this.tree.bytes -= nodeBytes(node);
   }
 
   /** The first node to expire, if it does so at `cutoffNs` or before; else null. */
@@ -137,8 +163,17 @@ export function isDeadEnd(found: TreeNode | DeadEnd): found is DeadEnd {
   return 'kind' in found;
 }
 
+/** A node's fields in a snapshot, but for its path and value. */
+const emptyNodeBytes = 120;
+
+function nodeBytes({ path, value }: Pick<TreeNode, 'path' | 'value'>): number {
+  return emptyNodeBytes + jsonLength(path) + jsonLength(value);
+}
+
 /** The nodes by their paths. All paths are clean. */
 class Tree {
+  /** Of all nodes. */
+  bytes = 0;
   private owner: Owner = {};
   private top: DirectoryNode;
 
@@ -149,6 +184,7 @@ class Tree {
       assert(name !== undefined && pathParts(path).length === 1, 'a namespace is a child of the root');
       this.top.children.set(name, makeDirectory(this.owner, path, 0, null));
     }
+    this.reset(this.top);
   }
 
   get root(): DirectoryNode {
@@ -159,6 +195,7 @@ class Tree {
   reset(root: DirectoryNode): void {
     this.owner = {};
     this.top = root;
+    this.bytes = nodesUpTo(root).reduce((sum, node) => sum + nodeBytes(node), 0);
   }
 
   /** The root, for another tree as well: from now on neither changes a node of it without a copy. */
@@ -191,6 +228,7 @@ class Tree {
         child === undefined
           ? makeDirectory(this.owner, childPath(node.path, name), index, null)
           : this.owned(child);
+      if (child === undefined) this.bytes += nodeBytes(next);
       if (next !== child) node.children.set(name, next);
       node = next;
     }
@@ -200,6 +238,7 @@ class Tree {
   /** Puts a new node under its path; its directory must exist. */
   put(make: (owner: Owner) => TreeNode): TreeNode {
     const node = make(this.owner);
+    this.bytes += nodeBytes(node);
     this.parentOf(node.path).children.set(lastName(node.path), node);
     return node;
   }
@@ -330,23 +369,25 @@ export function viewNode(node: TreeNode, nowNs: bigint): NodeView {
 }
 
 /** The node with what it holds, hidden nodes left out: its children, or, if `recursive`, all below. */
-export function listNode(node: TreeNode, recursive: boolean, nowNs: bigint): NodeView {
-  if (!isDirectory(node)) return viewNode(node, nowNs);
-  const shown = sortedChildren(node).filter(([name]) => !isHiddenName(name));
-  const nodes = shown.map(([, child]) => (recursive ? listNode(child, true, nowNs) : viewNode(child, nowNs)));
-  return { ...viewNode(node, nowNs), nodes };
+export function listNode(whole: TreeNode, recursive: boolean, nowNs: bigint): NodeView {
+  const below = (node: TreeNode): readonly TreeNode[] => {
+    if (!isDirectory(node) || (node !== whole && !recursive)) return [];
+    const shown = sortedChildren(node).filter(([name]) => !isHiddenName(name));
+    return shown.map(([, child]) => child);
+  };
+  return viewTree(whole, (node) => viewNode(node, nowNs), below);
 }
 
 /** All nodes below a node, names in order, each directory after what it holds; the node itself comes last. */
-export function nodesUpTo(node: TreeNode): readonly TreeNode[] {
+export function nodesUpTo(whole: TreeNode): readonly TreeNode[] {
   const found: TreeNode[] = [];
-  collect(node, found);
-  return found;
-}
-
-function collect(node: TreeNode, found: TreeNode[]): void {
-  if (isDirectory(node)) for (const [, child] of sortedChildren(node)) collect(child, found);
-  found.push(node);
+  const open = [whole];
+  // From the end to the beginning: each directory before what it holds, of which the last comes first.
+  for (let node = open.pop(); node !== undefined; node = open.pop()) {
+    found.push(node);
+    if (isDirectory(node)) for (const [, child] of sortedChildren(node)) open.push(child);
+  }
+  return found.reverse();
 }
 
 /** Makes every time that RFC 3339 can name positive, so that the digits sort as the times do. */

@@ -12,7 +12,9 @@
  */
 import { assert } from '../../base/assert.ts';
 import type { ByteString } from '../../base/bytes.ts';
+import { v2HistoryBytesMax } from '../../limits.ts';
 import { eventIndex, V2Code, V2Error, type V2Event } from './event.ts';
+import { jsonLength } from './json.ts';
 import { cleanPath, isHiddenBelow, pathsDownTo } from './tree.ts';
 
 export interface WatchOptions {
@@ -26,7 +28,7 @@ export interface WatchOptions {
 export class WatcherHub {
   readonly history = new EventHistory();
   /** By path, the oldest watcher first. */
-  private readonly watchers = new Map<ByteString, V2Watcher[]>();
+  private readonly watchers = new Map<ByteString, Set<V2Watcher>>();
   private watching = 0;
 
   /** Watchers that wait. */
@@ -47,9 +49,9 @@ export class WatcherHub {
       watcher.push({ ...past, etcdIndex: storeIndex });
       return watcher;
     }
-    const list = this.watchers.get(key);
-    if (list === undefined) this.watchers.set(key, [watcher]);
-    else list.push(watcher);
+    const known = this.watchers.get(key);
+    if (known === undefined) this.watchers.set(key, new Set([watcher]));
+    else known.add(watcher);
     this.watching++;
     return watcher;
   }
@@ -71,20 +73,19 @@ export class WatcherHub {
 
   /** Tells the watchers of this one path; `deleted`: the node there went with the event's. */
   notifyAt(event: V2Event, path: ByteString, deleted: boolean): void {
-    const list = this.watchers.get(path);
-    if (list === undefined) return;
+    const watchers = this.watchers.get(path);
+    if (watchers === undefined) return;
     const ownPath = event.node.key === path;
     if (!ownPath && isHiddenBelow(path, event.node.key)) return;
-    // A watcher that goes leaves this list as it is: `forget` makes a new one.
-    for (const watcher of list) watcher.offer(event, ownPath, deleted);
+    // A watcher may go meanwhile; none comes.
+    for (const watcher of watchers) watcher.offer(event, ownPath, deleted);
   }
 
   private forget(key: ByteString, watcher: V2Watcher): void {
-    const list = this.watchers.get(key) ?? [];
-    const rest = list.filter((other) => other !== watcher);
-    if (rest.length === 0) this.watchers.delete(key);
-    else this.watchers.set(key, rest);
-    this.watching -= list.length - rest.length;
+    const watchers = this.watchers.get(key);
+    if (watchers?.delete(watcher) !== true) return;
+    if (watchers.size === 0) this.watchers.delete(key);
+    this.watching--;
   }
 }
 
@@ -185,6 +186,7 @@ export class EventHistory {
   private back = 0;
   private startIndex = 0;
   private lastIndex = 0;
+  private bytes = 0;
 
   constructor(capacity = historyCapacity) {
     this.slots = new Array<V2Event | null>(capacity).fill(null);
@@ -192,10 +194,16 @@ export class EventHistory {
 
   add(event: V2Event): void {
     const capacity = this.slots.length;
+    this.bytes += eventBytes(event);
+    while (this.size === capacity || (this.size > 0 && this.bytes > v2HistoryBytesMax)) {
+      this.bytes -= eventBytes(this.slots[this.front] ?? null);
+      this.slots[this.front] = null;
+      this.front = (this.front + 1) % capacity;
+      this.size--;
+    }
     this.slots[this.back] = event;
     this.back = (this.back + 1) % capacity;
-    if (this.size === capacity) this.front = (this.front + 1) % capacity;
-    else this.size++;
+    this.size++;
     this.lastIndex = eventIndex(event);
     const oldest = this.slots[this.front];
     assert(oldest !== null && oldest !== undefined, 'the oldest event is there');
@@ -232,7 +240,14 @@ export class EventHistory {
     this.back = state.back;
     this.startIndex = state.startIndex;
     this.lastIndex = state.lastIndex;
+    this.bytes = state.slots.reduce((sum, event) => sum + eventBytes(event), 0);
   }
+}
+
+/** Of its keys and values in a snapshot. */
+function eventBytes(event: V2Event | null): number {
+  const texts = [event?.node.key, event?.node.value, event?.prevNode?.key, event?.prevNode?.value];
+  return texts.reduce((sum, text) => sum + (text ? jsonLength(text) : 0), 0);
 }
 
 function concerns(event: V2Event, key: ByteString, recursive: boolean): boolean {

@@ -2,8 +2,8 @@
 import type { ByteString } from '../../base/bytes.ts';
 import type { KeyValue } from '../mvcc/revision.ts';
 
-/** Kinds of events to leave out. */
-export type WatchFilter = 'NOPUT' | 'NODELETE';
+/** Kinds of events to leave out; a number has no name here and leaves out none. */
+export type WatchFilter = 'NOPUT' | 'NODELETE' | number;
 
 /** etcdserverpb.WatchCreateRequest. */
 export interface WatchCreateRequest {

@@ -152,7 +152,7 @@ function rangeJson(range: RangeRequest): Json {
     ...unless(range.count_only !== true, 'countOnly', true),
     ...unless(range.keys_only !== true, 'keysOnly', true),
     ...unless(!isSorted, 'sortOrder', sortOrderNames[sort_order as 'ASCEND']),
-    ...unless(sort_target === 'KEY', 'sortTarget', sortTargetNames[sort_target]),
+    ...unless(sort_target === 'KEY', 'sortTarget', sortTargetNames[sort_target as SortTarget]),
     ...unless(min_mod_revision === 0, 'minModRevision', min_mod_revision),
     ...unless(max_mod_revision === 0, 'maxModRevision', max_mod_revision),
     ...unless(min_create_revision === 0, 'minCreateRevision', min_create_revision),
@@ -200,8 +200,15 @@ export function responseJson(request: EtcdRequest, response: EtcdResponse): Json
 function resultJson(request: EtcdRequest | undefined, response: EtcdResponse): Json {
   switch (response.kind) {
     case 'range': {
-      const { kvs, count } = response.range;
-      return { kind: 'range', kvs: kvs.map(pairJson), ...unless(count === undefined, 'count', count) };
+      const { kvs, count, more } = response.range;
+      // What shows all there is can't say otherwise.
+      const isPlain = more === undefined || (!more && kvs.length === count);
+      return {
+        kind: 'range',
+        kvs: kvs.map(pairJson),
+        ...unless(count === undefined, 'count', count),
+        ...unless(isPlain, 'more', more),
+      };
     }
     case 'put': {
       const found = pairBefore(response.put, request?.kind === 'put' && request.put.prev_kv);
@@ -442,7 +449,7 @@ const responseKinds = [...requestKinds, 'error'] as const;
 const headerFields = ['kind', 'revision', 'term'];
 const responseFields = {
   put: [...headerFields, 'prevKv'],
-  range: [...headerFields, 'kvs', 'count'],
+  range: [...headerFields, 'kvs', 'count', 'more'],
   deleteRange: [...headerFields, 'deleted', 'prevKvs'],
   txn: [...headerFields, 'succeeded', 'results'],
   leaseGrant: [...headerFields, 'lease', 'ttl'],
@@ -464,6 +471,8 @@ export function readResponse(fields: Fields, request: EtcdRequest | undefined): 
       const kvs = fields.children('kvs').map(readPair);
       if (!fields.has('count')) return { kind: 'range', range: withHeader({ kvs }, header) };
       const count = fields.integer('count');
+      if (fields.has('more'))
+        return { kind: 'range', range: withHeader({ kvs, count, more: fields.flag('more') }, header) };
       return { kind: 'range', range: header === null ? { kvs, count } : { header, kvs, count } };
     }
     case 'deleteRange': {

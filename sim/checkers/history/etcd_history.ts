@@ -5,20 +5,30 @@
  * hundredths of a second longer than with flat ones. How they read as text, in files and for people, is for `call_json.ts` and
  * `call_words.ts` to say.
  */
-import type { Compare, PutRequest, RangeRequest, RangeResponse, SortTarget } from '../../../core/api/kv.ts';
-import type { ClientRequest, SuccessResponse } from '../../../core/api/rpcs.ts';
+import type {
+  Compare,
+  PutRequest,
+  RangeRequest,
+  RangeResponse,
+  RequestOp,
+  SortTarget,
+} from '../../../core/api/kv.ts';
+import type { AuthRequest, ClientRequest, SuccessResponse } from '../../../core/api/rpcs.ts';
 import type {
   EventType,
   WatchCreateRequest,
   WatchResponse as SentWatchResponse,
 } from '../../../core/api/watch.ts';
 import type { ByteString } from '../../../core/base/bytes.ts';
+import type { ErrorName } from '../../../core/api/errors.ts';
 import type { Operation } from './operation.ts';
 
 /** All that was recorded of a run from the outside, and what its members' disks said afterwards. */
 export interface EtcdHistory {
   readonly operations: readonly EtcdOperation[];
   readonly watches: readonly WatchRecord[];
+  /** What was asked about users and roles, and of whom. Absent: nobody wrote it down. */
+  readonly auth?: readonly AuthOperation[];
   /** What the members' WALs hold in the end. Absent: nobody looked. */
   readonly persisted?: readonly PersistedEntry[];
   /** Absent: the members' clocks ran as they should. */
@@ -26,6 +36,21 @@ export interface EtcdHistory {
 }
 
 export type EtcdOperation = Operation<EtcdRequest, EtcdResponse>;
+
+export type SignIn = Extract<ClientRequest, { readonly kind: 'authenticate' }>;
+
+/** Something that rests on users and roles, or is about them. */
+export interface AuthInput {
+  /** Who the client was signed in as; null: nobody. */
+  readonly user: ByteString | null;
+  /** With this password. Absent: nobody wrote it down. */
+  readonly password?: ByteString;
+  readonly request: AuthRequest | SignIn | RequestOp;
+}
+
+/** The answer, or why the request was refused. */
+export type AuthOutput = SuccessResponse | ErrorName;
+export type AuthOperation = Operation<AuthInput, AuthOutput>;
 
 /** How fast and how slow a member's clock may have run, in parts per million; a million slow: it stood still. */
 export interface ClockBound {
@@ -98,6 +123,7 @@ interface Answered {
 export interface RangeAnswer extends Answered {
   readonly kvs: readonly Pair[];
   readonly count?: number;
+  readonly more?: boolean;
 }
 
 export interface PutAnswer extends Answered {
@@ -326,6 +352,8 @@ export function sortingOf({ sort_order, sort_target = 'KEY' }: RangeRequest): {
   readonly target: SortTarget;
   readonly sign: 1 | -1;
 } | null {
+  // What has no name sorts nothing.
+  if (typeof sort_order === 'number' || typeof sort_target === 'number') return null;
   if (sort_target === 'KEY' && sort_order !== 'DESCEND') return null;
   return { target: sort_target, sign: sort_order === 'DESCEND' ? -1 : 1 };
 }

@@ -1,4 +1,5 @@
 /** What all readers of history files share: errors that name the line, fields of JSON objects, logs with a line for each call and each answer. */
+import { endOfString, parsedJson } from '../../../sim/trace/outside.ts';
 import type { Operation, Outcome } from './operation.ts';
 
 /** A history file that can't be read: says where, what was expected and what was found. */
@@ -33,16 +34,26 @@ interface Open<Input> {
   readonly id: number;
   readonly input: Input;
   readonly line: number;
+  readonly time: number;
 }
 
+/** What an event adds to the time of the one before it in the same line: sums stay exact, and below one up to 16 million events. */
+const withinLine = 1 / (1 << 24);
+
 /**
- * Joins the calls and answers of a log that has one event per line and no times: the line number, from 1, is both an event's
- * time and its sequence. A call without an answer is unknown.
+ * Joins the calls and answers of a log without times: the line number, from 1, is both an event's time and its sequence, with a fraction where a
+ * line has several. A call without an answer is unknown.
  */
 export class LogPairing<Input extends { readonly kind: string }, Output> {
   private readonly open = new Map<number, Open<Input>>();
   private readonly operations: Operation<Input, Output>[] = [];
   private calls = 0;
+  private time = 0;
+
+  private timeIn(line: number): number {
+    this.time = Math.max(line, this.time + withinLine);
+    return this.time;
+  }
 
   call(line: number, process: number, input: Input): void {
     const other = this.open.get(process);
@@ -53,7 +64,7 @@ export class LogPairing<Input extends { readonly kind: string }, Output> {
         `another call, ${input.kind}`,
       );
     }
-    this.open.set(process, { id: ++this.calls, input, line });
+    this.open.set(process, { id: ++this.calls, input, line, time: this.timeIn(line) });
   }
 
   answer(line: number, process: number, kind: string, outcome: Outcome<Output>): void {
@@ -67,18 +78,19 @@ export class LogPairing<Input extends { readonly kind: string }, Output> {
       );
     }
     this.open.delete(process);
-    this.add(process, called, line, outcome);
+    this.add(process, called, this.timeIn(line), outcome);
   }
 
-  private add(process: number, called: Open<Input>, line: number | null, outcome: Outcome<Output>): void {
+  private add(process: number, called: Open<Input>, time: number | null, outcome: Outcome<Output>): void {
     this.operations.push({
       id: called.id,
       process,
+      client: `process ${process}`,
       input: called.input,
-      callNs: called.line,
-      callSequence: called.line,
-      returnNs: line,
-      returnSequence: line,
+      callNs: called.time,
+      callSequence: called.time,
+      returnNs: time,
+      returnSequence: time,
       outcome,
     });
   }
@@ -148,6 +160,14 @@ export class Fields {
     }
   }
 
+  /** The same for writers that write every field, also of what nobody asked for: what is empty changes nothing. */
+  refuseSet(known: readonly string[]): void {
+    for (const name in this.object) {
+      if (!known.includes(name) && isSet(this.object[name]))
+        this.fail(name, `left out, as nobody here knows what it changes (known: ${known.join(', ')})`);
+    }
+  }
+
   text(name: string): string {
     const value = this.object[name];
     return typeof value === 'string' ? value : this.fail(name, 'a text');
@@ -214,20 +234,56 @@ export class Fields {
   }
 }
 
+function isSet(value: unknown): boolean {
+  return typeof value === 'object' ? Object.values(value ?? {}).some(isSet) : Boolean(value);
+}
+
 function show(value: unknown): string {
   return value === undefined ? 'nothing' : shortened(JSON.stringify(value));
 }
 
 /** Parses one line of JSON. */
 export function parseLine(line: number, text: string): Fields {
-  let value: unknown;
+  return new Fields(line, parseValue(line, text));
+}
+
+function parseValue(line: number, text: string): unknown {
   try {
-    value = JSON.parse(text);
+    return parsedJson(text);
   } catch {
     // What a writer left behind that was ended in the middle of a line.
     const breaksOff = /^\s*\{/.test(text) && !/\}\s*$/.test(text);
     const found = breaksOff ? `one that breaks off: ${excerpt(text)}` : excerpt(text);
     throw new HistoryFormatError(line, breaksOff ? 'a whole JSON object' : 'a JSON object', found);
   }
-  return new Fields(line, value);
+}
+
+export interface JsonValue {
+  /** In which it begins. */
+  readonly line: number;
+  readonly value: unknown;
+}
+
+/** JSON values that stand one behind the other, each over any number of lines. */
+export function jsonValues(text: string): JsonValue[] {
+  const found: JsonValue[] = [];
+  let [line, depth, start, startLine] = [1, 0, -1, 1];
+  for (let at = 0; at < text.length; at++) {
+    const next = text[at] as string;
+    if (next === '\n') line++;
+    if (start < 0) {
+      if (/\s/.test(next)) continue;
+      if (next !== '{')
+        throw new HistoryFormatError(line, 'a JSON object', excerpt(text.slice(at, at + 200)));
+      [start, startLine] = [at, line];
+    }
+    if (next === '"') at = endOfString(text, at);
+    else if (next === '{' || next === '[') depth++;
+    else if ((next === '}' || next === ']') && --depth === 0) {
+      found.push({ line: startLine, value: parseValue(startLine, text.slice(start, at + 1)) });
+      start = -1;
+    }
+  }
+  if (start >= 0) parseValue(startLine, text.slice(start));
+  return found;
 }

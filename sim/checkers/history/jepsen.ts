@@ -1,13 +1,90 @@
 /**
- * Histories of registers that Jepsen wrote: the log of a test, with a line for each call and each answer, or the same events as EDN maps.
+ * Histories of Jepsen and its kin (Maelstrom, Knossos, elle-cli): who asked what, and what became of it. They come as the log of a test, as EDN
+ * maps or as JSON.
+ *
+ *     INFO  jepsen.util - 3  :invoke  :cas  [1 2]
+ *     {:process 3, :type :invoke, :f :cas, :value [1 2]}
+ *     {"process": 3, "type": "invoke", "f": "cas", "value": [1, 2]}
+ *
+ * `ok` means that it happened, and the value is what was seen; `fail` says only that it did not happen; `info` that nobody knows. What a history
+ * is about is told by its verbs (`:f`), each workload being one record of the table below.
  */
+import { asWritten, type Edn, parseEdnValues, textOf, visitEdn } from './edn.ts';
 import { excerpt, HistoryFormatError, LogPairing } from './file_reading.ts';
-import type { Outcome } from './operation.ts';
-import type { Expected, KvInput, KvOperation, KvOutput } from './registers.ts';
+import type {
+  Call,
+  ObjectOperation,
+  Operation,
+  Outcome,
+  Step,
+  TextInput,
+  TextOperation,
+  Transaction,
+  Value,
+} from './operation.ts';
+import type { KvInput, KvOperation, KvOutput } from './registers.ts';
+
+interface Asked {
+  /** `:f`, without its colon. */
+  readonly kind: string;
+  /** Undefined: the value has the key in it, or there is but one object. */
+  readonly key: Edn | undefined;
+  readonly value: Edn;
+  /** Asked when all had come to rest: before that, Maelstrom's sets and counters may be behind. */
+  readonly isFinal?: boolean;
+}
+
+type JepsenOperation = Operation<Asked, Edn>;
+
+export interface JepsenHistory {
+  readonly operations: readonly JepsenOperation[];
+  /** Else only answers were written down: nobody knows when they were called. */
+  readonly hasCalls: boolean;
+  /** Some examples count each process by itself, and tell nothing of the time between them. */
+  readonly hasTime: boolean;
+}
+
+// --- the forms
+
+const types = ['invoke', 'ok', 'fail', 'info'];
+
+/** Joins calls and answers, whatever form they were written in. */
+class Events {
+  private readonly pairing = new LogPairing<Asked, Edn>();
+  private readonly anonymous: { readonly kind: string; readonly process: number }[] = [];
+  private processes = 0;
+  private hasCalls = false;
+
+  add(line: number, process: number | null, type: string, asked: Asked): void {
+    const { kind, value } = asked;
+    const isCall = type === 'invoke';
+    if (isCall) this.hasCalls = true;
+    const who = process ?? this.processOf(kind, isCall);
+    // Examples of transactions may do without calls.
+    if (isCall || (!this.hasCalls && kind === 'txn')) this.pairing.call(line, who, asked);
+    if (isCall) return;
+    const outcome: Outcome<Edn> =
+      type === 'ok' ? { status: 'ok', output: value } : { status: type === 'fail' ? 'fail' : 'unknown' };
+    this.pairing.answer(line, who, kind, outcome);
+  }
+
+  /** Examples leave out the process: an answer is that of the first open call of its kind. */
+  private processOf(kind: string, isCall: boolean): number {
+    const at = isCall ? -1 : this.anonymous.findIndex((each) => each.kind === kind);
+    if (at >= 0) return (this.anonymous.splice(at, 1)[0] as { process: number }).process;
+    const process = this.processes++;
+    if (isCall) this.anonymous.push({ kind, process });
+    return process;
+  }
+
+  finish(hasTime: boolean): JepsenHistory {
+    return { operations: this.pairing.finish(), hasCalls: this.hasCalls, hasTime };
+  }
+}
 
 // `INFO  jepsen.util - 0 :invoke :read nil`, `2022-03-01 12:00:00,123{GMT} INFO [worker 0] jepsen.util: 0 ...`, or the event alone.
 const head = /^(?:.*?\bjepsen\.util(?: -|:)\s+)?/;
-const eventLine = /^(\d+)\s+(:\w+)\s+(:[\w-]+)\s+(\S.*?)\s*$/;
+const eventLine = /^(\d+)\s+:(\w+)\s+:([\w-]+)\s+(\S[^\n]*)$/;
 const nemesis = /^:nemesis\s/;
 const level = /^(?:\S+ \S+\s+)?(?:TRACE|DEBUG|INFO|WARN|ERROR|FATAL)\s/;
 const logger = /\s[\w.-]+(?: -|:)(?:\s|$)/;
@@ -19,12 +96,9 @@ export function isJepsenLog(line: string): boolean {
   );
 }
 
-/**
- * Reads the log of a Jepsen test of registers: read, write and compare-and-set, `nil` when absent, one event per line. A failed cas that
- * repeats its arguments is the answer that the compare didn't hold. What others logged is passed over. Throws HistoryFormatError.
- */
-export function parseJepsenEtcd(text: string): KvOperation[] {
-  const events = new RegisterEvents();
+/** Reads the log of a test, one event per line. What others logged is passed over. Throws HistoryFormatError. */
+export function readJepsenLog(text: string): JepsenHistory {
+  const events = new Events();
   let isOthers = false;
   text.split('\n').forEach((content, index) => {
     if (content.trim() === '') return;
@@ -37,353 +111,537 @@ export function parseJepsenEtcd(text: string): KvOperation[] {
       if (isOthers || nemesis.test(said)) return;
     }
     isOthers = false;
-    const [, process, type, verb, argument] = match ?? [];
-    const kind = verbs[verb ?? ''];
-    if (kind === undefined || !/^:(?:invoke|ok|fail|info)$/.test(type ?? '')) {
+    const [, process, type = '', kind = '', argument = ''] = match ?? [];
+    if (!types.includes(type)) {
       throw new HistoryFormatError(
         line,
-        '"INFO  jepsen.util - PROCESS :invoke|:ok|:fail|:info :read|:write|:cas VALUE"',
+        '"INFO  jepsen.util - PROCESS :invoke|:ok|:fail|:info :read|:write|... VALUE"',
         excerpt(content),
       );
     }
-    const [first = null, second = null] = parseEdnValues(line, argument as string, 2);
-    // `:info :write :timed-out`: where there was no answer a reason may stand for the value.
-    const isReason =
-      typeof first === 'string' && first.startsWith(':') && type !== ':invoke' && type !== ':ok';
-    const value = isReason ? null : first;
-    if (!isReason) expectFit(line, verb as string, value);
-    events.add({
-      line,
-      process: Number(process),
-      type: type as string,
-      kind,
-      key: undefined,
-      value,
-      error: isReason ? first : second,
-    });
+    // Behind the value there may be a reason.
+    const [value = null] = parseEdnValues(line, argument, 2);
+    events.add(line, Number(process), type, { kind, key: undefined, value });
   });
-  return events.finish();
+  return events.finish(true);
 }
 
-function expectFit(line: number, verb: string, value: Edn): void {
-  if (typeof value === 'string') throw new HistoryFormatError(line, 'an integer', excerpt(value));
-  if (verb === ':cas' && !(Array.isArray(value) && value.length === 2))
-    throw new HistoryFormatError(line, 'two integers, [OLD NEW]', excerpt(shown(value)));
+/** A keyword of EDN, or the text that stands for it in JSON. */
+function wordOf(value: Edn | undefined): string | null {
+  if (typeof value === 'string') return value.replace(/^:/, '');
+  return value !== null && typeof value === 'object' && 'text' in value ? value.text : null;
 }
 
-function shown(value: Edn): string {
-  return Array.isArray(value)
-    ? `[${value.map(shown).join(' ')}]`
-    : value === null
-      ? 'nil'
-      : JSON.stringify(value);
+/** What Maelstrom spreads is a set that grows. */
+const aliases: Readonly<Record<string, string>> = { broadcast: 'add' };
+
+/** Reads maps of events, in EDN or in JSON. What the nemesis did is left out. Throws HistoryFormatError. */
+export function readJepsenMaps(text: string, isJson: boolean): JepsenHistory {
+  const events = new Events();
+  const indexes = new Set<Edn>();
+  let isRepeated = false;
+  const read = (found: Edn, line: number): void => {
+    const map: ReadonlyMap<string, Edn> = found instanceof Map ? found : new Map<string, Edn>();
+    const [process = null, type, index] = [map.get(':process'), wordOf(map.get(':type')), map.get(':index')];
+    if (wordOf(process) === 'nemesis') return;
+    // Elle's examples do without `:f :txn`.
+    const verb = wordOf(map.get(':f')) ?? 'txn';
+    const kind = aliases[verb] ?? verb;
+    if ((process !== null && typeof process !== 'number') || type === null || !types.includes(type))
+      throw new HistoryFormatError(
+        line,
+        ':process N, :type :invoke, :ok, :fail or :info, and :f',
+        excerpt(asWritten(found)),
+      );
+    if (type === 'invoke' && index !== undefined) isRepeated ||= indexes.size === indexes.add(index).size;
+    const asked = { kind, key: map.get(':key'), value: map.get(':value') ?? null };
+    events.add(line, process, type, map.get(':final?') === true ? { ...asked, isFinal: true } : asked);
+  };
+  visitEdn(text, read, isJson);
+  return events.finish(!isRepeated);
 }
+
+// --- what a history is about
+
+/** Names of models, the first of which is the one that suits unless told. */
+interface Workload {
+  readonly verbs: readonly string[];
+  readonly models: readonly string[];
+  /** Where the verbs alone don't tell. */
+  readonly isIt?: (operations: readonly JepsenOperation[]) => boolean;
+}
+
+/** Stands for all isolation levels. */
+export const isolation = 'isolation';
+
+const workloads: readonly Workload[] = [
+  {
+    verbs: ['txn', 'poll', 'send', 'subscribe', 'assign', 'crash', 'debug-topic-partitions'],
+    models: ['kafka'],
+    isIt: hasStep(/^(?:poll|send)$/),
+  },
+  { verbs: ['txn'], models: ['multi-register', isolation], isIt: hasStep(/^(?:read|write)$/) },
+  { verbs: ['txn'], models: ['multi-register'], isIt: writesAgain },
+  { verbs: ['txn'], models: [isolation, 'multi-register', 'long-fork'] },
+  { verbs: ['read', 'write'], models: ['long-fork', isolation], isIt: hasStep(/^[rw]$/) },
+  { verbs: ['add', 'read', 'write'], models: ['sequential'], isIt: isOfParts },
+  { verbs: ['read', 'write'], models: ['comments'], isIt: isOfAll },
+  { verbs: ['read'], models: ['bank'], isIt: isOfAccounts },
+  { verbs: ['read', 'write', 'cas'], models: ['registers'] },
+  { verbs: ['get', 'put', 'append'], models: ['texts'] },
+  { verbs: ['acquire', 'release'], models: ['mutex', 'owned-mutex', 'reentrant-mutex', 'semaphore'] },
+  { verbs: ['enqueue', 'dequeue'], models: ['unordered-queue', 'fifo-queue', 'total-queue'] },
+  { verbs: ['enqueue', 'dequeue', 'drain'], models: ['total-queue'] },
+  { verbs: ['push', 'pop'], models: ['stack'] },
+  {
+    verbs: ['add', 'read'],
+    models: ['eventual-counter', 'counter'],
+    isIt: (all) => isCounted(all) && all.some(isFinal),
+  },
+  { verbs: ['add', 'read'], models: ['counter', 'set', 'linearizable-set'], isIt: isCounted },
+  { verbs: ['add', 'read'], models: ['set', 'linearizable-set', 'counter'] },
+  // What was taken out again is not lost: only an order tells.
+  { verbs: ['add', 'read', 'remove', 'contains'], models: ['linearizable-set'] },
+  { verbs: ['generate'], models: ['unique-ids', 'growing-ids'] },
+  { verbs: ['transfer', 'read'], models: ['bank'] },
+  { verbs: ['write', 'watch', 'final-watch'], models: ['watch'] },
+  { verbs: ['echo'], models: ['echo'] },
+];
+
+/** All that judge some workload; isolation levels have names of their own. */
+export const jepsenModels: readonly string[] = [
+  ...new Set(workloads.flatMap(({ models }) => models).filter((name) => name !== isolation)),
+];
+
+function stepsIn(value: Edn): readonly (readonly Edn[])[] {
+  const isList =
+    Array.isArray(value) &&
+    value.length > 0 &&
+    value.every((step) => Array.isArray(step) && wordOf(step[0] as Edn) !== null);
+  return isList ? (value as readonly (readonly Edn[])[]) : [];
+}
+
+function hasStep(verb: RegExp): (operations: readonly JepsenOperation[]) => boolean {
+  return (operations) =>
+    operations.some(({ input }) => stepsIn(input.value).some(([own]) => verb.test(wordOf(own) ?? '')));
+}
+
+/** Who wrote what is told by the value, unless a register is given one twice: then it takes a search. */
+function writesAgain(operations: readonly JepsenOperation[]): boolean {
+  const written = new Set<string>();
+  return operations.some(({ input, outcome }) =>
+    stepsIn(input.value).some(([verb, key, value]) => {
+      const isDone = wordOf(verb) === 'w' && outcome.status !== 'fail';
+      if (!isDone || key === undefined || value === undefined) return false;
+      return written.size === written.add(`${asWritten(key)} ${asWritten(value)}`).size;
+    }),
+  );
+}
+
+/** Who reads key 3 is shown which of its parts are there, the last first: `[3 [nil "3_1" "3_0"]]`. */
+function isOfParts(operations: readonly JepsenOperation[]): boolean {
+  return operations.some(({ outcome }) => {
+    const seen = outcome.status === 'ok' ? outcome.output : null;
+    if (!Array.isArray(seen) || seen.length !== 2 || !Array.isArray(seen[1])) return false;
+    const [key, parts] = seen as unknown as readonly [Edn, readonly Edn[]];
+    return (
+      parts.length > 0 && parts.every((part) => part === null || textOf(part).startsWith(`${textOf(key)}_`))
+    );
+  });
+}
+
+/** Who reads is shown all that was written: rows of a table, not the value of a register. */
+function isOfAll(operations: readonly JepsenOperation[]): boolean {
+  return operations.some(
+    ({ input, outcome }) =>
+      input.value === null &&
+      outcome.status === 'ok' &&
+      Array.isArray(outcome.output) &&
+      outcome.output.length !== 2,
+  );
+}
+
+function isOfAccounts(operations: readonly JepsenOperation[]): boolean {
+  return operations.some(({ outcome }) => outcome.status === 'ok' && outcome.output instanceof Map);
+}
+
+function isFinal({ input }: JepsenOperation): boolean {
+  return input.isFinal === true;
+}
+
+/** A counter is read as a number, a set as what is in it. */
+function isCounted(operations: readonly JepsenOperation[]): boolean {
+  const reads = operations.filter(({ input }) => input.kind === 'read');
+  if (reads.length > 0)
+    return reads.some(({ input, outcome }) => {
+      const seen = outcome.status === 'ok' ? outcome.output : null;
+      // [key 5], if [key nil] was asked.
+      const isAsked = isTuple(input) && (input.value as readonly Edn[])[1] === null;
+      const isKeyed = isAsked && Array.isArray(seen) && seen.length === 2;
+      return typeof (isKeyed ? (seen as readonly Edn[])[1] : seen) === 'number';
+    });
+  return new Set(operations.map(({ input }) => textOf(input.value))).size < operations.length;
+}
+
+/** Which models can judge a history, the one that suits it first. Throws HistoryFormatError: there is none. */
+export function modelsOf({ operations }: JepsenHistory): readonly string[] {
+  const verbs = new Set(operations.map(({ input }) => input.kind));
+  const own = workloads.find(
+    (each) => [...verbs].every((verb) => each.verbs.includes(verb)) && (each.isIt?.(operations) ?? true),
+  );
+  if (own !== undefined) return own.models;
+  const known = new Set(workloads.flatMap((each) => each.verbs));
+  const odd =
+    operations.find(({ input }) => !known.has(input.kind)) ?? (operations.at(-1) as JepsenOperation);
+  const expected = known.has(odd.input.kind)
+    ? 'operations of one workload'
+    : `:f of a known workload (${[...known].join(', ')})`;
+  throw new HistoryFormatError(
+    Math.floor(odd.callNs),
+    expected,
+    [...verbs].map((verb) => `:${verb}`).join(', '),
+  );
+}
+
+// --- their operations
 
 /** The one register of a Jepsen test that names no keys. */
 export const jepsenRegister = 'register';
 
-const verbs: Readonly<Record<string, KvInput['kind']>> = {
-  ':read': 'get',
-  ':write': 'put',
-  ':cas': 'compareAndSwap',
-};
-
-interface Event {
-  readonly line: number;
-  readonly key: string;
-  /** The value without its key. */
-  readonly value: Edn;
+/** A tuple [key value] (jepsen.independent); a cas is one if its second part is a pair. */
+function isTuple({ kind, key, value }: Asked): boolean {
+  return (
+    key === undefined &&
+    Array.isArray(value) &&
+    value.length === 2 &&
+    (kind !== 'cas' || Array.isArray(value[1]))
+  );
 }
 
-/**
- * Reads a Jepsen history of registers as EDN maps (`history.edn`): :process, :type, :f (:read, :write, :cas) and :value; a value may be
- * a tuple [key value] (jepsen.independent), and a register's value a pair [version value], as in Jepsen's test of etcd. Operations of
- * the nemesis are left out. Throws HistoryFormatError.
- */
-export function parseJepsenEdn(text: string): KvOperation[] {
-  const events = new RegisterEvents();
-  visitEdn(text, (map, line) => {
-    if (!(map instanceof Map)) throw new HistoryFormatError(line, 'an EDN map', excerpt(asWritten(map)));
-    const of = (name: string): Edn => map.get(name) ?? null;
-    const process = of(':process');
-    if (process === ':nemesis') return;
-    const verb = of(':f');
-    const kind = typeof verb === 'string' ? verbs[verb] : undefined;
-    if (typeof process !== 'number' || kind === undefined)
-      throw new HistoryFormatError(line, ':process N and :f :read, :write or :cas', excerpt(asWritten(map)));
-    events.add({
-      line,
-      process,
-      type: of(':type'),
-      kind,
-      key: map.get(':key'),
-      value: of(':value'),
-      error: of(':error'),
-    });
-  });
-  return events.finish();
-}
-
-/** What a line of a history says, in whatever form it was written. */
-interface RegisterEvent {
-  readonly line: number;
-  readonly process: number;
-  readonly type: Edn;
-  readonly kind: KvInput['kind'];
-  /** Undefined: the value has the key in it, or there is but one register. */
-  readonly key: Edn | undefined;
-  readonly value: Edn;
-  readonly error: Edn;
-}
-
-/** Joins the calls and answers of a Jepsen history. */
-class RegisterEvents {
-  private readonly pairing = new LogPairing<KvInput, KvOutput>();
-  private readonly keyOf = new Map<number, string>();
-
-  add({ line, process, type, kind, key, value, error }: RegisterEvent): void {
-    if (typeof type !== 'string' || !types.includes(type))
-      throw new HistoryFormatError(line, ':type :invoke, :ok, :fail or :info', excerpt(asWritten(type)));
-    const invoked = type === ':invoke';
-    const event = withKey(line, kind, key, value, invoked ? undefined : this.keyOf.get(process));
-    this.keyOf.set(process, event.key);
-    if (invoked) this.pairing.call(line, process, inputOf(kind, event));
-    else this.pairing.answer(line, process, kind, outcomeOf(kind, event, type, error));
-  }
-
-  finish(): KvOperation[] {
-    return this.pairing.finish();
-  }
-}
-
-const types = [':invoke', ':ok', ':fail', ':info'];
-
-/** As it stood in the file, more or less. */
-function asWritten(value: Edn): string {
-  if (value === null) return 'nil';
-  if (typeof value !== 'object') return String(value);
-  if ('text' in value) return JSON.stringify(value.text);
-  if (value instanceof Map)
-    return `{${[...(value as ReadonlyMap<string, Edn>)].map(([key, each]) => `${key} ${asWritten(each)}`).join(', ')}}`;
-  return `[${(value as readonly Edn[]).map(asWritten).join(' ')}]`;
-}
-
-/** A tuple's first part is the key; a cas is a tuple if its second part is a pair. */
-function withKey(
-  line: number,
-  kind: KvInput['kind'],
-  own: Edn | undefined,
-  value: Edn,
-  known: string | undefined,
-): Event {
-  if (own !== undefined) return { line, key: textOf(own), value };
-  const isTuple =
-    Array.isArray(value) && value.length === 2 && (kind !== 'compareAndSwap' || Array.isArray(value[1]));
-  if (isTuple) return { line, key: textOf(value[0] as Edn), value: value[1] as Edn };
-  return { line, key: known ?? jepsenRegister, value };
-}
-
-function textOf(value: Edn): string {
-  if (value === null || typeof value !== 'object') return String(value);
-  if ('text' in value) return value.text;
-  const parts: readonly Edn[] = [...value];
-  return parts.map((part) => (part === null ? '' : textOf(part))).join(',');
-}
-
-/** A value alone, or the second part of [version value]. */
+/** A value alone, or the second part of [version value], as in Jepsen's test of etcd. */
 function registerValue(value: Edn): { readonly value: string | null; readonly version?: number } {
   if (!Array.isArray(value)) return { value: value === null ? null : textOf(value) };
-  const [version, own] = value as readonly Edn[];
-  const text = own === null || own === undefined ? null : textOf(own);
+  const [version, own = null] = value as readonly Edn[];
+  const text = own === null ? null : textOf(own);
   return typeof version === 'number' ? { value: text, version } : { value: text };
 }
 
-function inputOf(kind: KvInput['kind'], { line, key, value }: Event): KvInput {
-  if (kind === 'get') return { kind, key };
-  if (kind === 'put') {
+/** Registers, by key. Throws HistoryFormatError. */
+export function registersOf({ operations }: JepsenHistory): KvOperation[] {
+  return operations.map((operation) => {
+    const { input, outcome } = operation;
+    const isKeyed = isTuple(input);
+    const [first, second] = (isKeyed ? input.value : [input.key, input.value]) as [Edn | undefined, Edn];
+    const key = first === undefined ? jepsenRegister : textOf(first);
+    const asked = registerInput(Math.floor(operation.callNs), input.kind, key, second);
+    if (outcome.status !== 'ok') return { ...operation, input: asked, outcome };
+    const seen = isKeyed && Array.isArray(outcome.output) ? (outcome.output[1] as Edn) : outcome.output;
+    return { ...operation, input: asked, outcome: { status: 'ok', output: registerOutput(asked, seen) } };
+  });
+}
+
+function registerInput(line: number, f: string, key: string, value: Edn): KvInput {
+  if (f === 'read') return { kind: 'get', key };
+  if (f === 'write') {
     const written = registerValue(value).value;
     if (written === null) throw new HistoryFormatError(line, 'a value to write', 'nil');
-    return { kind, key, value: written };
+    return { kind: 'put', key, value: written };
   }
   const pair = Array.isArray(value) && Array.isArray(value[1]) ? (value[1] as readonly Edn[]) : value;
   if (!Array.isArray(pair) || pair.length !== 2)
-    throw new HistoryFormatError(line, ':value [OLD NEW]', excerpt(JSON.stringify(value)));
-  const expected: Expected = { value: pair[0] === null ? null : textOf(pair[0] as Edn) };
-  return { kind: 'compareAndSwap', key, expected, value: textOf(pair[1] as Edn) };
+    throw new HistoryFormatError(line, ':value [OLD NEW]', excerpt(asWritten(value)));
+  const [old, next] = pair as unknown as readonly [Edn, Edn];
+  return {
+    kind: 'compareAndSwap',
+    key,
+    expected: { value: old === null ? null : textOf(old) },
+    value: textOf(next),
+  };
 }
 
-function outcomeOf(kind: KvInput['kind'], { value }: Event, type: Edn, error: Edn): Outcome<KvOutput> {
-  if (type === ':info') return { status: 'unknown' };
-  if (type !== ':ok') {
-    const compared = kind === 'compareAndSwap' && (error === null || error === ':did-not-succeed');
-    return compared
-      ? { status: 'ok', output: { kind: 'compareAndSwap', succeeded: false } }
-      : { status: 'fail' };
+/** A version is to one key what a revision is to the store. */
+function registerOutput({ kind }: KvInput, seen: Edn): KvOutput {
+  if (kind === 'get') {
+    const { value, version } = registerValue(seen);
+    return { kind, value, ...(version === undefined ? {} : { modRevision: version, revision: version }) };
   }
-  if (kind === 'put') return { status: 'ok', output: { kind: 'put' } };
-  if (kind === 'compareAndSwap') return { status: 'ok', output: { kind, succeeded: true } };
-  return { status: 'ok', output: { kind: 'get', ...registerValue(value) } };
+  const [version, rest] = Array.isArray(seen) ? (seen as readonly Edn[]) : [];
+  // [old new] is no version and its value.
+  const isTold = typeof version === 'number' && (kind === 'put' || Array.isArray(rest));
+  const answer = isTold ? { revision: version } : {};
+  return kind === 'compareAndSwap' ? { kind, succeeded: true, ...answer } : { kind: 'put', ...answer };
 }
 
-/** What Jepsen writes of EDN: keywords and symbols are texts with their colon, lists and vectors are arrays. */
-type Edn =
-  null | boolean | number | string | { readonly text: string } | readonly Edn[] | ReadonlyMap<string, Edn>;
+// --- what was there before
 
-/** Reads one value. Throws HistoryFormatError. */
-export function parseEdn(line: number, text: string): Edn {
-  const [value] = parseEdnValues(line, text, 1);
+/** When one object was 0, as far as anybody saw, was asked to make it so, or knew of something else. */
+interface Early {
+  /** The first call that may have found 0: a swap that nobody answered, too. */
+  askedNs: number;
+  seen: Operation<unknown, unknown> | null;
+  writtenNs: number;
+  settledNs: number;
+}
+
+/**
+ * Tests begin with nothing as often as with 0, and their histories don't say so: somebody must have seen the 0 before it was written, or something
+ * else certainly was.
+ *
+ *     process 0   write 1 |------------|       write 0 |---|
+ *     process 1        read 0 |---|                            <- 0 was there
+ */
+class Beginnings {
+  private readonly objects = new Map<string, Early>();
+
+  private of(key: string): Early {
+    const known = this.objects.get(key);
+    if (known !== undefined) return known;
+    const early: Early = { seen: null, askedNs: Infinity, writtenNs: Infinity, settledNs: Infinity };
+    this.objects.set(key, early);
+    return early;
+  }
+
+  saw(operation: Operation<unknown, unknown>, key: string, value: unknown): void {
+    const early = this.of(key);
+    if (operation.outcome.status === 'fail' || !isZero(value)) return;
+    early.askedNs = Math.min(early.askedNs, operation.callNs);
+    if (operation.outcome.status !== 'ok') return;
+    if (early.seen === null || endOf(operation) < endOf(early.seen)) early.seen = operation;
+  }
+
+  wrote(operation: Operation<unknown, unknown>, key: string, value: unknown): void {
+    const { outcome, callNs } = operation;
+    const early = this.of(key);
+    if (outcome.status === 'ok') early.settledNs = Math.min(early.settledNs, endOf(operation));
+    if (outcome.status !== 'fail' && isZero(value)) early.writtenNs = Math.min(early.writtenNs, callNs);
+  }
+
+  /** By object whether it began with 0: the likeliest first. */
+  all(): Map<string, readonly boolean[]> {
+    return new Map(
+      [...this.objects].map(([key, { seen, askedNs, writtenNs, settledNs }]) => {
+        if (askedNs === Infinity || askedNs > settledNs) return [key, [false]];
+        return [
+          key,
+          seen !== null && seen.callNs <= settledNs && endOf(seen) < writtenNs ? [true] : [false, true],
+        ];
+      }),
+    );
+  }
+}
+
+function isZero(value: unknown): boolean {
+  return value === 0 || value === '0';
+}
+
+function endOf({ returnNs }: Operation<unknown, unknown>): number {
+  return returnNs ?? Infinity;
+}
+
+/** An operation before all others. */
+function inTheBeginning<Input, Output>(
+  place: number,
+  input: Input,
+  output: Output,
+): Operation<Input, Output> {
+  const times = { callNs: 0, callSequence: 0, returnNs: 0, returnSequence: 1 };
+  return {
+    id: -place,
+    process: -1 - place,
+    client: 'whoever prepared the test',
+    input,
+    ...times,
+    outcome: { status: 'ok', output },
+  };
+}
+
+/** By key whether a register began with 0: the likeliest first. */
+export function beginningsOf(registers: readonly KvOperation[]): Map<string, readonly boolean[]> {
+  const beginnings = new Beginnings();
+  for (const operation of registers) {
+    const { input, outcome } = operation;
+    const expected = input.kind === 'compareAndSwap' && 'value' in input.expected ? input.expected : null;
+    if (expected !== null) beginnings.saw(operation, input.key, expected.value);
+    // A swap of a value for the same is but a look at it.
+    if (input.kind === 'put' || (input.kind === 'compareAndSwap' && expected?.value !== input.value))
+      beginnings.wrote(operation, input.key, input.value);
+    else if (outcome.status === 'ok' && outcome.output.kind === 'get')
+      beginnings.saw(operation, input.key, outcome.output.value);
+  }
+  return beginnings.all();
+}
+
+/** What made it so, before all else. */
+export function preparing(beginnings: ReadonlyMap<string, readonly boolean[]>): KvOperation[] {
+  return [...beginnings]
+    .filter(([, [likeliest]]) => likeliest)
+    .map(([key], place) =>
+      inTheBeginning<KvInput, KvOutput>(place, { kind: 'put', key, value: '0' }, { kind: 'put' }),
+    );
+}
+
+function stepsGiven({ callNs }: ObjectOperation, value: unknown): readonly (readonly unknown[])[] {
+  const isRight = Array.isArray(value) && value.every((step) => Array.isArray(step) && step.length > 1);
+  if (isRight) return value as readonly (readonly unknown[])[];
+  const expected = ':value [[:read KEY nil] [:write KEY VALUE] ...]';
+  throw new HistoryFormatError(Math.floor(callNs), expected, excerpt(asWritten(ednOf(value))));
+}
+
+/** Ways in which registers that are read and written together may have begun, the likeliest first. Throws HistoryFormatError. */
+export function withBeginnings(calls: readonly ObjectOperation[]): (readonly ObjectOperation[])[] {
+  const beginnings = new Beginnings();
+  for (const call of calls) {
+    const asked = stepsGiven(call, call.input.value);
+    const steps = call.outcome.status === 'ok' ? stepsGiven(call, call.outcome.output) : asked;
+    /** What it found, and then what it made of it. */
+    const own = new Map<string, unknown>();
+    for (const [verb, name, value = null] of steps) {
+      const key = JSON.stringify(name);
+      if (!/^:?w/.test(String(verb))) {
+        if (!own.has(key)) beginnings.saw(call, key, value);
+      } else if (own.get(key) !== value) beginnings.wrote(call, key, value);
+      own.set(key, value);
+    }
+  }
+  const all = [...beginnings.all()];
+  return [0, -1].map((likeliest) => {
+    const began = all.flatMap(([key, ways]) =>
+      ways.at(likeliest) === true ? [[':write', JSON.parse(key) as unknown, 0]] : [],
+    );
+    if (began.length === 0) return calls;
+    return [inTheBeginning<Call, unknown>(0, { f: 'txn', value: began }, began), ...calls];
+  });
+}
+
+/** `:cas [1 2]`, `:read [x 3]` */
+export function registerWords(input: KvInput, output: KvOutput | undefined): string {
+  const keyed = (value: string): string => (input.key === jepsenRegister ? value : `[${input.key} ${value}]`);
+  if (input.kind === 'put') return `:write ${keyed(input.value)}`;
+  if (input.kind === 'compareAndSwap' && 'value' in input.expected)
+    return `:cas ${keyed(`[${input.expected.value ?? 'nil'} ${input.value}]`)}`;
+  return `:read ${keyed(output?.kind === 'get' ? (output.value ?? 'nil') : 'nil')}`;
+}
+
+/** Texts that can be appended to, as in Porcupine's logs. Throws HistoryFormatError. */
+export function textsOf({ operations }: JepsenHistory): TextOperation[] {
+  return operations.map((operation) => {
+    const { input, outcome } = operation;
+    const kind = input.kind as TextInput['kind'];
+    const key = textOf(input.key ?? jepsenRegister);
+    if (kind !== 'get' && input.value === null)
+      throw new HistoryFormatError(Math.floor(operation.callNs), `a text to ${kind}`, 'nil');
+    const asked = { kind, key, value: kind === 'get' ? '' : textOf(input.value) };
+    if (outcome.status !== 'ok') return { ...operation, input: asked, outcome };
+    const output = kind === 'get' ? (outcome.output === null ? '' : textOf(outcome.output)) : null;
+    return { ...operation, input: asked, outcome: { status: 'ok', output } };
+  });
+}
+
+const stepKinds: Readonly<Record<string, Step['kind']>> = {
+  append: 'append',
+  w: 'write',
+  write: 'write',
+  r: 'read',
+  read: 'read',
+};
+
+/** Transactions of lists (`:append`) or of registers (`:w`), both with `:r`. Throws HistoryFormatError. */
+export function transactionsOf({ operations, hasCalls }: JepsenHistory): Transaction[] {
+  return operations.map((operation) => {
+    const { input, outcome, callNs, returnNs } = operation;
+    const transaction = {
+      ...operation,
+      input: { kind: 'txn', steps: stepsOf(Math.floor(callNs), input.value) } as const,
+    };
+    const times = hasCalls ? {} : { returnNs: null, returnSequence: null };
+    if (outcome.status !== 'ok') return { ...transaction, ...times, outcome };
+    const output = hasCalls
+      ? stepsOf(Math.floor(returnNs ?? callNs), outcome.output)
+      : transaction.input.steps;
+    return { ...transaction, ...times, outcome: { status: 'ok', output } };
+  });
+}
+
+function stepsOf(line: number, value: Edn): Step[] {
+  const fail = (found: Edn): never => {
+    throw new HistoryFormatError(
+      line,
+      ':value [[:append KEY VALUE] [:w KEY VALUE] [:r KEY nil] ...]',
+      excerpt(asWritten(found)),
+    );
+  };
+  if (!Array.isArray(value)) return fail(value);
+  return (value as readonly Edn[]).map((step): Step => {
+    if (!Array.isArray(step) || step.length < 2 || step.length > 3) return fail(step);
+    const [verb, key, own = null] = step as readonly Edn[];
+    const kind = stepKinds[wordOf(verb) ?? ''];
+    if (kind === undefined || key === undefined || (kind !== 'read' && own === null)) return fail(step);
+    return kind === 'read' && Array.isArray(own)
+      ? { kind, key: textOf(key), value: listOf(own as readonly Edn[]) }
+      : { kind, key: textOf(key), value: isAtom(own) ? own : textOf(own) };
+  });
+}
+
+function isAtom(value: Edn): value is Value {
+  return value === null || typeof value !== 'object';
+}
+
+/** Long lists are read over and over: they are not copied. */
+function listOf(values: readonly Edn[]): readonly Value[] {
+  return values.every(isAtom) ? values : values.map((each) => (isAtom(each) ? each : textOf(each)));
+}
+
+/** Plain data: texts without what tells them from keywords. */
+function plainOf(value: Edn): unknown {
+  if (value === null || typeof value !== 'object') return value;
+  if ('text' in value) return value.text;
+  if (Array.isArray(value)) return (value as readonly Edn[]).map(plainOf);
+  return new Map([...(value as ReadonlyMap<string, Edn>)].map(([key, each]) => [key, plainOf(each)]));
+}
+
+/** Operations of any object. If all that was asked and answered are tuples [key value], there are several. */
+export function callsOf(history: JepsenHistory): ObjectOperation[] {
+  const operations = history.operations.some(isFinal)
+    ? history.operations.filter((each) => each.input.kind !== 'read' || isFinal(each))
+    : history.operations;
+  const isKeyed =
+    operations.every(
+      ({ input, outcome }) =>
+        isTuple(input) &&
+        (outcome.status !== 'ok' || (Array.isArray(outcome.output) && outcome.output.length === 2)),
+    ) && operations.some(({ input }) => (input.value as readonly Edn[])[1] === null);
+  const parted = (value: Edn): readonly [Edn | undefined, Edn] =>
+    isKeyed ? (value as unknown as [Edn, Edn]) : [undefined, value];
+  return operations.map((operation) => {
+    const { input, outcome, process } = operation;
+    const [tuple, value] = parted(input.value);
+    const key = input.key ?? tuple;
+    const call: Call = {
+      f: input.kind,
+      value: plainOf(value),
+      by: `process ${process}`,
+      ...(key === undefined ? {} : { key: textOf(key) }),
+    };
+    if (outcome.status !== 'ok') return { ...operation, input: call, outcome };
+    return {
+      ...operation,
+      input: call,
+      outcome: { status: 'ok', output: plainOf(parted(outcome.output)[1]) },
+    };
+  });
+}
+
+/** `:dequeue 3`, `:acquire` */
+export function callWords({ f, value, key }: Call, output: unknown): string {
+  const shown = output ?? value ?? null;
+  const told = key === undefined ? shown : [key, shown];
+  return told === null ? `:${f}` : `:${f} ${asWritten(ednOf(told))}`;
+}
+
+function ednOf(value: unknown): Edn {
+  if (typeof value === 'string') return value.startsWith(':') ? value : { text: value };
+  if (Array.isArray(value)) return value.map(ednOf);
+  if (value instanceof Map)
+    return new Map([...(value as ReadonlyMap<string, unknown>)].map(([key, each]) => [key, ednOf(each)]));
   return value as Edn;
-}
-
-/** Reads the values that stand one behind the other, so many of them at most. */
-function parseEdnValues(line: number, text: string, valuesMax: number): Edn[] {
-  const reader = new EdnReader(line, text, 'the end of the line');
-  const values: Edn[] = [];
-  do values.push(reader.value());
-  while (!reader.isAtEnd() && values.length < valuesMax);
-  reader.end();
-  return values;
-}
-
-/** Calls back with every value of a file and the line in which it begins; those of one vector or list that holds them all. */
-export function visitEdn(text: string, visitor: (value: Edn, line: number) => void): void {
-  const reader = new EdnReader(1, text, 'the end of the file');
-  const isInOne = reader.open();
-  while (!reader.isAtEnd()) {
-    if (isInOne && reader.close()) return reader.end();
-    const { line } = reader;
-    visitor(reader.value(), line);
-  }
-  if (isInOne) reader.fail('the end of the vector');
-}
-
-const closing: Readonly<Record<string, string>> = { '[': ']', '(': ')', '{': '}' };
-const word = /[^\s,()[\]{}";]+/y;
-const literal = /"(?:[^"\\]|\\[^])*"/y;
-const tag = /#[\w./-]*/y;
-/** White space, commas, comments. */
-const space = /(?:[\s,]|;[^\n]*)+/y;
-
-class EdnReader {
-  /** Of the next value, once what is before it has been passed over. */
-  line: number;
-  private readonly text: string;
-  private readonly endOfText: string;
-  private at = 0;
-
-  constructor(line: number, text: string, endOfText: string) {
-    this.line = line;
-    this.text = text;
-    this.endOfText = endOfText;
-  }
-
-  fail(expected: string): never {
-    const rest = this.text.slice(this.at, this.at + 200);
-    throw new HistoryFormatError(this.line, expected, rest === '' ? this.endOfText : excerpt(rest));
-  }
-
-  private skip(): string {
-    // Most often there is one blank, or none.
-    if (this.text[this.at] === ' ') this.at++;
-    const next = this.text[this.at] ?? '';
-    return next > ' ' && next !== ',' && next !== ';' && next < '\x7F' ? next : this.skipAll();
-  }
-
-  private skipAll(): string {
-    const skipped = this.match(space) ?? '';
-    for (let at = skipped.indexOf('\n'); at >= 0; at = skipped.indexOf('\n', at + 1)) this.line++;
-    return this.text[this.at] ?? '';
-  }
-
-  private match(pattern: RegExp): string | null {
-    pattern.lastIndex = this.at;
-    const found = pattern.exec(this.text)?.[0] ?? null;
-    this.at += found?.length ?? 0;
-    return found;
-  }
-
-  isAtEnd(): boolean {
-    return this.skip() === '';
-  }
-
-  end(): void {
-    if (!this.isAtEnd()) this.fail(this.endOfText);
-  }
-
-  /** Enters a vector or list. */
-  open(): boolean {
-    const isOpen = ['[', '('].includes(this.skip());
-    if (isOpen) this.at++;
-    return isOpen;
-  }
-
-  close(): boolean {
-    const isClosed = [']', ')'].includes(this.skip());
-    if (isClosed) this.at++;
-    return isClosed;
-  }
-
-  value(): Edn {
-    const next = this.skip();
-    if (next === '"') return this.string();
-    if (next === '[' || next === '(') return this.items(closing[next] as string);
-    if (next === '{') return this.map();
-    if (next === '#') return this.tagged();
-    return this.atom();
-  }
-
-  private items(end: string): Edn[] {
-    this.at++;
-    const items: Edn[] = [];
-    while (this.skip() !== end) {
-      if (this.at >= this.text.length) this.fail(`"${end}"`);
-      items.push(this.value());
-    }
-    this.at++;
-    return items;
-  }
-
-  private map(): Map<string, Edn> {
-    const items = this.items('}');
-    const map = new Map<string, Edn>();
-    if (items.length % 2 === 1) this.fail('a value for each key of a map');
-    for (let i = 0; i < items.length; i += 2) {
-      const key = items[i] as Edn;
-      map.set(typeof key === 'string' ? key : JSON.stringify(key), items[i + 1] as Edn);
-    }
-    return map;
-  }
-
-  /** `#jepsen.history.Op{...}` is its map. */
-  private tagged(): Edn {
-    if (this.match(tag) === '#' && this.text[this.at] === '{') return this.items('}');
-    return this.value();
-  }
-
-  private string(): { text: string } {
-    const found = this.match(literal);
-    if (found === null) this.fail('the end of a string');
-    try {
-      // A string may go over several lines, which JSON's may not.
-      const text = JSON.parse(
-        found.replace(/\n/g, '\\n').replace(/\r/g, '\\r').replace(/\t/g, '\\t'),
-      ) as string;
-      for (const each of found) if (each === '\n') this.line++;
-      return { text };
-    } catch {
-      return this.fail('a string literal');
-    }
-  }
-
-  private atom(): Edn {
-    const found = this.match(word);
-    if (found === null) this.fail('a value');
-    if (found === 'nil') return null;
-    if (found === 'true' || found === 'false') return found === 'true';
-    if (!/^[-+]?\d+(?:\.\d+)?N?$/.test(found)) return found;
-    const digits = found.replace(/^\+|N$/g, '');
-    const number = Number(digits);
-    // Two integers that are not the same must not become so.
-    return String(number) === digits || Number.isSafeInteger(number) ? number : { text: digits };
-  }
 }

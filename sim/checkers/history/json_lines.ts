@@ -19,6 +19,7 @@ import type {
 } from './etcd_history.ts';
 import { type Fields, HistoryFormatError, parseLine } from './file_reading.ts';
 import type { Outcome } from './operation.ts';
+import { usualOperation } from './usual_lines.ts';
 
 /** Version of the form that docs/CHECKERS.md describes. */
 const historyVersion = 1;
@@ -74,29 +75,41 @@ export function isJsonLines(text: string): boolean {
 /** Reads a history out of our JSON lines. Throws HistoryFormatError with line and field. */
 export function parseJsonLines(text: string): EtcdHistory {
   const operations: EtcdOperation[] = [];
+  return { ...readJsonLines(text, (operation) => operations.push(operation)), operations };
+}
+
+/** The same for who need not keep a million objects: operations are handed over one by one, and all else is returned. */
+export function readJsonLines(
+  text: string,
+  take: (operation: EtcdOperation) => void,
+): Omit<EtcdHistory, 'operations'> {
   const watches: WatchRecord[] = [];
   const persisted: PersistedEntry[] = [];
   /** By its id, where an operation stands. */
-  const seen = new Map<number, number>();
+  const seen: number[] = [];
   let clocks: ClockBound | null = null;
-  let heads = 0;
+  let isFirst = true;
+  const add = (operation: EtcdOperation, line: number): void => {
+    const other = seen[operation.id];
+    if (other !== undefined)
+      throw new HistoryFormatError(
+        line,
+        'field id to be its own',
+        `${operation.id}, the id of the operation in line ${other}, too`,
+      );
+    seen[operation.id] = line;
+    take(operation);
+  };
   const read = (content: string, line: number): void => {
     const fields = parseLine(line, content);
     const type = fields.oneOf('type', lineTypes);
     if (type === 'history') {
       clocks = readHead(line, fields);
-      if (operations.length + watches.length + persisted.length + heads++ > 0) {
+      if (!isFirst) {
         throw new HistoryFormatError(line, 'the line of type history before all others', 'one behind others');
       }
-    } else if (type === 'operation') {
-      const operation = readOperation(fields);
-      const other = seen.get(operation.id);
-      if (other !== undefined) {
-        fields.fail('id', 'its own', `${operation.id}, the id of the operation in line ${other}, too`);
-      }
-      seen.set(operation.id, line);
-      operations.push(operation);
-    } else if (type === 'watch') watches.push(readWatch(fields));
+    } else if (type === 'operation') add(readOperation(fields), line);
+    else if (type === 'watch') watches.push(readWatch(fields));
     else {
       fields.refuseOthers(['type', 'revision', 'request']);
       persisted.push({ request: readRequest(fields.child('request')), ...fields.maybeInteger('revision') });
@@ -106,12 +119,15 @@ export function parseJsonLines(text: string): EtcdHistory {
   for (let [line, at] = [1, 0]; at < text.length; line++) {
     const next = text.indexOf('\n', at);
     const end = next < 0 ? text.length : next;
+    const usual = usualOperation(text, at);
     const content = text.slice(at, end);
-    if (content.trim() !== '') read(content, line);
     at = end + 1;
+    if (usual !== null) add(usual, line);
+    else if (content.trim() === '') continue;
+    else read(content, line);
+    isFirst = false;
   }
   return {
-    operations,
     watches,
     ...(persisted.length === 0 ? {} : { persisted }),
     ...(clocks === null ? {} : { clocks }),

@@ -11,6 +11,8 @@ export interface Operation<Input, Output> {
   readonly process: number;
   /** What people call who asked, when there is a better name than the process' number. */
   readonly client?: string;
+  /** Where the call stands in the file that the history was read from. */
+  readonly line?: number;
   readonly input: Input;
   readonly callNs: number;
   /** Counts calls and returns together: no two events of a history share (ns, sequence). */
@@ -27,6 +29,51 @@ export type Outcome<Output> =
   | { readonly status: 'fail' }
   /** May have been applied, may be applied at any later time, may never be. */
   | { readonly status: 'unknown' };
+
+// --- transactions of lists and registers
+
+export type Value = string | number | boolean | null;
+
+export type Step =
+  | { readonly kind: 'append' | 'write'; readonly key: string; readonly value: Value }
+  /** A list's elements, or what a register held: null before the first write. */
+  | { readonly kind: 'read'; readonly key: string; readonly value: Value | readonly Value[] };
+
+/** The output are the steps with what they read. What an unanswered transaction read is not known. */
+export type Transaction = Operation<
+  { readonly kind: 'txn'; readonly steps: readonly Step[] },
+  readonly Step[]
+>;
+
+/** What was asked of an object, as most histories write it: a function and its argument (`:f :enqueue, :value 3`). Answers are plain data. */
+export interface Call {
+  /** `read`, `enqueue`, `acquire` */
+  readonly f: string;
+  readonly value?: unknown;
+  /** Where a history is about several objects of a kind. */
+  readonly key?: string;
+  /** Who asks, for objects that care: the holder of a lock. */
+  readonly by?: string;
+}
+
+export type ObjectOperation = Operation<Call, unknown>;
+
+// --- texts
+
+/** A store of texts that can be appended to, as in MIT's key-value labs. An absent key holds the empty text. */
+export interface TextInput {
+  readonly kind: 'get' | 'put' | 'append';
+  readonly key: string;
+  /** Empty for a get. */
+  readonly value: string;
+}
+
+/** What a get answered; null for the others. */
+export type TextOutput = string | null;
+
+export type TextOperation = Operation<TextInput, TextOutput>;
+
+// --- time
 
 /** The calls and returns of some operations in one total order, numbered from 0. */
 export interface Timeline {
@@ -45,32 +92,53 @@ export function timelineOf<Input, Output>(
   operations: readonly Operation<Input, Output>[],
   isOpen: (operation: Operation<Input, Output>) => boolean,
 ): Timeline {
-  const count = operations.length;
-  const callNs = new Float64Array(count);
-  const callSequence = new Float64Array(count);
-  const returnNs = new Float64Array(count);
-  const returnSequence = new Float64Array(count);
-  const all: number[] = [];
-  const closed: number[] = [];
-  for (let i = 0; i < count; i++) {
-    const operation = operations[i] as Operation<Input, Output>;
-    all.push(i);
-    callNs[i] = operation.callNs;
-    callSequence[i] = operation.callSequence;
-    if (operation.returnNs === null || isOpen(operation)) continue;
-    closed.push(i);
-    returnNs[i] = operation.returnNs;
-    returnSequence[i] = operation.returnSequence ?? operation.callSequence;
+  const times = new Times(operations.length);
+  for (const operation of operations) times.add(operation, isOpen(operation));
+  return times.inOrder();
+}
+
+/** Calls and returns as columns, one operation after the other. */
+export class Times {
+  private readonly callNs: Float64Array;
+  private readonly callSequence: Float64Array;
+  private readonly returnNs: Float64Array;
+  private readonly returnSequence: Float64Array;
+  private readonly closed: number[] = [];
+  private count = 0;
+
+  constructor(capacity: number) {
+    this.callNs = new Float64Array(capacity);
+    this.callSequence = new Float64Array(capacity);
+    this.returnNs = new Float64Array(capacity);
+    this.returnSequence = new Float64Array(capacity);
   }
-  const calls = sortedBy(all, callNs, callSequence);
-  const returns = sortedBy(closed, returnNs, returnSequence);
-  // Equal (ns, sequence) would be a foreign history's: a call then comes before a return, which rules less out.
-  const callIsFirst = (call: number, end: number): boolean => {
-    const difference = (callNs[call] as number) - (returnNs[end] as number);
-    if (difference !== 0) return difference < 0;
-    return (callSequence[call] as number) <= (returnSequence[end] as number);
-  };
-  return merge(calls, returns, callIsFirst);
+
+  add(
+    { callNs, callSequence, returnNs, returnSequence }: Operation<unknown, unknown>,
+    isOpen: boolean,
+  ): void {
+    const at = this.count++;
+    this.callNs[at] = callNs;
+    this.callSequence[at] = callSequence;
+    if (returnNs === null || isOpen) return;
+    this.closed.push(at);
+    this.returnNs[at] = returnNs;
+    this.returnSequence[at] = returnSequence ?? callSequence;
+  }
+
+  inOrder(): Timeline {
+    const { callNs, callSequence, returnNs, returnSequence } = this;
+    const all = Array.from({ length: this.count }, (_, at) => at);
+    const calls = sortedBy(all, callNs, callSequence);
+    const returns = sortedBy(this.closed, returnNs, returnSequence);
+    // Equal (ns, sequence) would be a foreign history's: a call then comes before a return, which rules less out.
+    const callIsFirst = (call: number, end: number): boolean => {
+      const difference = (callNs[call] as number) - (returnNs[end] as number);
+      if (difference !== 0) return difference < 0;
+      return (callSequence[call] as number) <= (returnSequence[end] as number);
+    };
+    return merge(calls, returns, callIsFirst);
+  }
 }
 
 /** Places an operation may be away from its own, on average, before a general sort is cheaper. */

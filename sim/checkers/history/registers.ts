@@ -96,14 +96,28 @@ function toResponse({ key }: KvInput, output: KvOutput): EtcdResponse {
   return { kind: 'range', range: { ...answer, kvs: [pair], count: 1 } };
 }
 
-/** The other way; null if the operation is more than one of a single key, or says things that single keys can't. */
+/** What `toText` makes of bytes that are no text: different ones may look the same. */
+const noText = '\ufffd';
+
+/**
+ * The other way; null if the operation is more than one of a single key, if its answer tells of more, or of others, than that key,
+ * or if keys or values are no text.
+ */
 export function toKvOperation(operation: EtcdOperation): KvOperation | null {
   const { outcome } = operation;
   const input = registerInput(operation.input);
-  if (input === null) return null;
+  if (input === null || !isOfText(input)) return null;
   if (outcome.status !== 'ok') return { ...operation, input, outcome };
   const output = registerOutput(input, outcome.output);
   return output === null ? null : { ...operation, input, outcome: { status: 'ok', output } };
+}
+
+function isOfText(input: KvInput): boolean {
+  if (input.key.includes(noText)) return false;
+  if (input.kind === 'put') return !input.value.includes(noText);
+  if (input.kind !== 'compareAndSwap') return true;
+  const { expected } = input;
+  return !input.value.includes(noText) && !('value' in expected && expected.value?.includes(noText) === true);
 }
 
 /** A request as one of a register; null if it is none. */
@@ -153,12 +167,20 @@ function registerOutput(input: KvInput, output: EtcdResponse): KvOutput | null {
   const revision = revisionOf(output);
   const header = revision === undefined ? {} : { revision };
   if (input.kind === 'put' && output.kind === 'put') return { kind: 'put', ...header };
-  if (input.kind === 'delete' && output.kind === 'delete_range')
-    return { kind: 'delete', deleted: output.delete_range.deleted, ...header };
-  if (input.kind === 'compareAndSwap' && output.kind === 'txn')
-    return { kind: 'compareAndSwap', succeeded: output.txn.succeeded, ...header };
+  if (input.kind === 'delete' && output.kind === 'delete_range') {
+    const { deleted, prev_kvs } = output.delete_range;
+    return deleted > 1 || (prev_kvs?.length ?? 0) > 0 ? null : { kind: 'delete', deleted, ...header };
+  }
+  if (input.kind === 'compareAndSwap' && output.kind === 'txn') {
+    const { succeeded, responses } = output.txn;
+    const isWhole = responses.length === Number(succeeded) && responses.every(({ kind }) => kind === 'put');
+    return isWhole ? { kind: 'compareAndSwap', succeeded, ...header } : null;
+  }
   if (input.kind !== 'get' || output.kind !== 'range') return null;
-  const [pair] = output.range.kvs;
+  const { kvs, count = kvs.length } = output.range;
+  const [pair] = kvs;
+  const isOther = pair !== undefined && toText(pair.key) !== input.key;
+  if (kvs.length > 1 || count !== kvs.length || isOther) return null;
   if (pair === undefined) return { kind: 'get', value: null, ...header };
   const { value, mod_revision: modRevision, version } = pair;
   return {

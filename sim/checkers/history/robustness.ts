@@ -1,7 +1,8 @@
 /**
  * The reports of etcd's robustness suite (tests/robustness/report and model in etcd's repository): a folder `client-N` per client with
- * `operations.json` and `watch.json`, one JSON value of Go's encoder per line. Values of 20 bytes and more are only there as hashes, on both
- * sides, and are compared as such.
+ * `operations.json` and `watch.json`, one JSON value of Go's encoder behind the other: one a line until 3.6, over many lines since. Values of 20
+ * bytes and more are only there as hashes, on both sides, and are compared as such. Go writes every field, most of them empty; one that we don't
+ * know and that is not empty may change what was asked, and is refused.
  */
 import type { Compare, RangeRequest, RequestOp } from '../../../core/api/kv.ts';
 import type { LeaseGrantRequest } from '../../../core/api/lease.ts';
@@ -20,7 +21,7 @@ import {
   type WatchEvent,
   type WatchRecord,
 } from './etcd_history.ts';
-import { type Fields, parseLine } from './file_reading.ts';
+import { Fields, jsonValues } from './file_reading.ts';
 
 /** `operations.json` of one client. */
 export function parseRobustnessOperations(text: string): EtcdOperation[] {
@@ -45,13 +46,10 @@ export function joinClients(clients: readonly (readonly EtcdOperation[])[]): Etc
 }
 
 function values(text: string): Fields[] {
-  const found: Fields[] = [];
-  text.split('\n').forEach((content, index) => {
-    if (content.trim() === '') return;
-    // Lease ids are 64 bit: as numbers they would be rounded, and different ones be taken for each other.
-    found.push(parseLine(index + 1, content.replace(/("LeaseID":)(-?\d+)/g, '$1"$2"')));
-  });
-  return found;
+  // Lease ids are 64 bit: as numbers they would be rounded, and different ones be taken for each other.
+  return jsonValues(text.replace(/("LeaseID":\s*)(-?\d+)/g, '$1"$2"')).map(
+    ({ line, value }) => new Fields(line, value),
+  );
 }
 
 function readOperation(fields: Fields, id: number): EtcdOperation | null {
@@ -71,6 +69,7 @@ function readOperation(fields: Fields, id: number): EtcdOperation | null {
 
 function readRequest(fields: Fields): EtcdRequest | null {
   const type = fields.oneOf('Type', ['range', 'txn', 'leaseGrant', 'leaseRevoke', 'defragment', 'compact']);
+  fields.refuseSet(['Type', 'Range', 'Txn', 'LeaseGrant', 'LeaseRevoke', 'Defragment', 'Compact']);
   switch (type) {
     case 'defragment':
       return null;
@@ -94,19 +93,23 @@ function readRequest(fields: Fields): EtcdRequest | null {
 }
 
 function readRange(fields: Fields): RangeRequest {
+  fields.refuseSet(['Start', 'End', 'Limit', 'KeysOnly', 'Revision']);
   const end = fields.has('End') ? fields.text('End') : '';
   const limit = fields.has('Limit') ? fields.integer('Limit') : 0;
   return {
     key: fromText(fields.text('Start')),
     ...(end === '' ? {} : { range_end: fromText(end) }),
     ...(limit > 0 ? { limit } : {}),
+    ...(fields.has('KeysOnly') && fields.flag('KeysOnly') ? { keys_only: true } : {}),
   };
 }
 
 /** Puts and deletes are recorded as txns without conditions. */
 function readTxn(fields: Fields): EtcdRequest {
+  fields.refuseSet(['Conditions', 'OperationsOnSuccess', 'OperationsOnFailure']);
   const list = (name: string): Fields[] => (fields.has(name) ? fields.children(name) : []);
   const compare = list('Conditions').map((condition): Compare => {
+    condition.refuseSet(['Key', 'ExpectedRevision', 'ExpectedVersion']);
     const version = condition.has('ExpectedVersion') ? condition.integer('ExpectedVersion') : 0;
     const key = fromText(condition.text('Key'));
     if (version > 0) return { target: 'VERSION', result: 'EQUAL', key, version };
@@ -124,9 +127,13 @@ function readTxn(fields: Fields): EtcdRequest {
 function readTxnOperation(fields: Fields): RequestOp {
   const type = fields.oneOf('Type', ['range-operation', 'put-operation', 'delete-operation']);
   if (type === 'range-operation') return { kind: 'range', range: readRange(fields.child('Range')) };
-  if (type === 'delete-operation')
-    return { kind: 'delete_range', delete_range: { key: fromText(fields.child('Delete').text('Key')) } };
+  if (type === 'delete-operation') {
+    const deleted = fields.child('Delete');
+    deleted.refuseSet(['Key']);
+    return { kind: 'delete_range', delete_range: { key: fromText(deleted.text('Key')) } };
+  }
   const put = fields.child('Put');
+  put.refuseSet(['Key', 'Value', 'LeaseID']);
   const [key, value] = [fromText(put.text('Key')), readValue(put.child('Value'))];
   const lease = put.has('LeaseID') ? leaseOf(put, 'LeaseID') : noLease;
   return { kind: 'put', put: lease === noLease ? { key, value } : { key, value, lease } };
@@ -213,6 +220,7 @@ function errorOf(text: string): StoreError | null {
 
 function readWatch(fields: Fields, id: number, client: string): WatchRecord {
   const request = fields.child('Request');
+  request.refuseSet(['Key', 'Revision', 'WithPrefix', 'WithProgressNotify', 'WithPrevKV']);
   const flag = (name: string): boolean => request.has(name) && request.flag(name);
   const key = fromText(request.text('Key'));
   const responses = (fields.has('Responses') ? fields.children('Responses') : []).map(readWatchResponse);

@@ -14,7 +14,7 @@
  * effect at any time after its call, or never.
  */
 import type { Operation } from '../history/operation.ts';
-import { impossible, isOpen, type Model, type Partition } from './model.ts';
+import { type FullModel, impossible, isOpen, type Partition } from './model.ts';
 import { plural, spanText, type TimeText } from './report.ts';
 
 /** Why a part of a history is not linearizable: sentences for people, ids for the page. Operations go by their ids. */
@@ -51,7 +51,9 @@ export function explain<State, Input, Output>(
   const { culprit } = prefix;
   const { held, smallest } = smallestSubHistory(partition, prefix, budget);
   const orderOf = (operations: readonly Operation<Input, Output>[]): Operation<Input, Output>[] =>
-    judge(operations, budget.perQuestion).order.map((at) => operations[at] as Operation<Input, Output>);
+    judge(operations, { stepsMax: budget.perQuestion }).order.map(
+      (at) => operations[at] as Operation<Input, Output>,
+    );
   const isHeld = new Set(held.filter((operation) => operation !== culprit));
   const scope = { operations: prefix.operations, model };
   const others = orderOf(
@@ -63,13 +65,13 @@ export function explain<State, Input, Output>(
   const context = {
     culprit,
     operations: partition.operations,
-    refused: hints.refused,
+    refused: hints.refused ?? [],
     contradiction: held,
     wording,
   };
   const sentence =
-    hints.headline(context) ??
-    `${wording.withTimes(culprit)}, has no place in any order of the operations on ${key}`;
+    hints.headline?.(context) ??
+    `${wording.withTimes(culprit)}, has no place in any order of the operations${onKey(key)}`;
   const orders = possible.length > 0 ? null : countOrders(model, [...isHeld]);
   return {
     key,
@@ -101,7 +103,7 @@ function possibleOnes<State, Input, Output>(
   const needed = new Set(others.map(({ id }) => id));
   const worth = holdingOnly({ operations, model }, ({ id }) => ids.has(id))
     .filter((operation) => isOpen(operation) && operation.id !== culprit.id)
-    .filter((operation) => needed.has(operation.id) || couldExplain(operation, held));
+    .filter((operation) => needed.has(operation.id) || couldExplain?.(operation, held) === true);
   const worthIds = new Set(worth.map(({ id }) => id));
   return all.filter(({ id }) => worthIds.has(id));
 }
@@ -137,12 +139,17 @@ function contradictionLines<State, Input, Output>(
   ];
 }
 
+/** Where there is but one object it has no name. */
+function onKey(key: string): string {
+  return key === '' ? '' : ` on ${key}`;
+}
+
 function prefixLine(key: string, explained: number | null): string {
   if (explained === null)
-    return `Not all operations on ${key} can be put in an order that explains every answer.`;
-  if (explained === 0) return `It was the first operation on ${key} to return.`;
+    return `Not all operations${onKey(key)} can be put in an order that explains every answer.`;
+  if (explained === 0) return `It was the first operation${onKey(key)} to return.`;
   const first = explained === 1 ? 'operation' : plural(explained, 'operation');
-  return `The first ${first} on ${key} to return can be put in an order that explains every answer; the next one can't be added.`;
+  return `The first ${first}${onKey(key)} to return can be put in an order that explains every answer; the next one can't be added.`;
 }
 
 function inOrderOfCalls<Input, Output>(
@@ -184,11 +191,11 @@ export interface HeadlineContext<State, Input, Output> {
 /** What explaining can use beside the model. */
 export interface ExplanationHints<State, Input, Output> {
   readonly time: TimeText;
-  readonly refused: readonly Operation<Input, Output>[];
+  readonly refused?: readonly Operation<Input, Output>[];
   /** Says the violation in one sentence, or null if it can't. */
-  readonly headline: (context: HeadlineContext<State, Input, Output>) => string | null;
+  readonly headline?: (context: HeadlineContext<State, Input, Output>) => string | null;
   /** Whether an open operation could explain what one of the others found. */
-  readonly couldExplain: (
+  readonly couldExplain?: (
     open: Operation<Input, Output>,
     held: readonly Operation<Input, Output>[],
   ) => boolean;
@@ -213,7 +220,9 @@ function judgeWithin<State, Input, Output>(
   operations: readonly Operation<Input, Output>[],
   budget: StepBudget,
 ): Verdict {
-  const { verdict, steps } = judge(operations, Math.max(1, Math.min(budget.left, budget.perQuestion)));
+  const { verdict, steps } = judge(operations, {
+    stepsMax: Math.max(1, Math.min(budget.left, budget.perQuestion)),
+  });
   budget.left -= steps;
   return verdict;
 }
@@ -352,7 +361,7 @@ const positionLinesMax = 12;
 
 /** Goes through the places in `order`, one that explains all the others, and says of each why the culprit can't go there. */
 function excludedPositions<State, Input, Output>(
-  model: Model<State, Input, Output>,
+  model: FullModel<State, Input, Output>,
   wording: Wording<State, Input, Output>,
   order: readonly Operation<Input, Output>[],
   culprit: Operation<Input, Output>,
@@ -369,7 +378,7 @@ function excludedPositions<State, Input, Output>(
       sentence: `Before ${wording.name(barrier)}? No: that had returned at ${wording.returned(barrier)}, and this one began at ${wording.called(culprit)}.`,
     });
   }
-  let state = model.init;
+  let state = model.initial;
   for (let at = 0; at <= order.length && positions.length < positionLinesMax; at++) {
     const previous = order[at - 1];
     if (previous !== undefined) state = stepOf(model, state, previous) as State;
@@ -388,15 +397,15 @@ function excludedPositions<State, Input, Output>(
 }
 
 function stepOf<State, Input, Output>(
-  model: Model<State, Input, Output>,
+  model: FullModel<State, Input, Output>,
   state: State,
   { input, outcome }: Operation<Input, Output>,
 ): State | typeof impossible {
-  return model.step(state, input, outcome.status === 'ok' ? outcome.output : null);
+  return model.step(state, input, outcome.status === 'ok' ? outcome.output : undefined);
 }
 
 function clashAt<State, Input, Output>(
-  model: Model<State, Input, Output>,
+  model: FullModel<State, Input, Output>,
   wording: Wording<State, Input, Output>,
   state: State,
   rest: readonly Operation<Input, Output>[],
@@ -423,7 +432,7 @@ const operationsMax = 10;
 
 /** How many orders explain the operations, open ones used or not; null if there are too many to count. */
 function countOrders<State, Input, Output>(
-  model: Model<State, Input, Output>,
+  model: FullModel<State, Input, Output>,
   operations: readonly Operation<Input, Output>[],
 ): number | null {
   if (operations.length > operationsMax) return null;
@@ -441,24 +450,24 @@ function countOrders<State, Input, Output>(
       );
     }
   };
-  extend(operations, model.init);
+  extend(operations, model.initial);
   return orders >= ordersMax ? null : orders;
 }
 
 /** Words for operations of one model. */
 export class Wording<State, Input, Output> {
-  private readonly model: Model<State, Input, Output>;
+  private readonly model: FullModel<State, Input, Output>;
   readonly time: TimeText;
 
-  constructor(model: Model<State, Input, Output>, time: TimeText) {
+  constructor(model: FullModel<State, Input, Output>, time: TimeText) {
     this.model = model;
     this.time = time;
   }
 
   /** `get(x) = "2" by client 3` */
   name({ input, outcome, process, client }: Operation<Input, Output>): string {
-    const answer = outcome.status === 'ok' ? this.model.describeOutput(input, outcome.output) : '';
-    return `${this.model.describeInput(input)}${answer} by ${client ?? `client ${process}`}`;
+    const said = this.model.describe(input, outcome.status === 'ok' ? outcome.output : undefined);
+    return `${said} by ${client ?? `client ${process}`}`;
   }
 
   state(state: State): string {

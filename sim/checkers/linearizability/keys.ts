@@ -11,44 +11,47 @@
  * and a read names the revision of the write that it saw.
  */
 import { timelineOf } from '../history/operation.ts';
-import type { KvInput, KvOperation, KvOutput } from '../history/registers.ts';
-import { judgePartitions, type LinearizabilityReport } from './check.ts';
+import type { Expected, KvInput, KvOperation, KvOutput } from '../history/registers.ts';
+import {
+  type CheckOptions,
+  judgeHistory,
+  linearizabilityGuarantee,
+  type LinearizabilityReport,
+} from './check.ts';
 import { compareReturns, type HeadlineContext, precedes, Wording } from './explanation.ts';
-import { impossible, isOpen, type Judge, type Model, type Partition, splitByKey } from './model.ts';
-import { Condition, noValue, RegisterBuilder, type RegisterOperations } from './register.ts';
-import { searchRegister } from './register_search.ts';
+import {
+  fullModel,
+  impossible,
+  isOpen,
+  type Judge,
+  type Model,
+  partsOf,
+  type Possible,
+  type SearchResult,
+} from './model.ts';
+import { Condition, noValue, type Register, RegisterTable } from './register.ts';
+import { judgeRegister } from './register_search.ts';
 import { type HistoryCheck, type HistoryViolation, milliseconds, plural, type TimeText } from './report.ts';
-import { judgeByModel } from './wing_gong_lowe.ts';
+import { judgeUniqueWrites } from './unique_writes.ts';
 
-export interface CheckOptions {
-  /** Steps that the search may take per key; then the answer is "unknown", which is not a pass. Explaining has a budget of its own, no larger. */
-  readonly stepsMax: number;
-  /** How sentences tell times; milliseconds unless told. */
-  readonly time?: TimeText;
+export interface KeyOptions extends CheckOptions {
+  /** Revisions are those of each key by itself, not of the whole store. */
+  readonly hasVersions?: boolean;
 }
 
 /** Judges a history of single-key operations on etcd, by values and real time, then by the revisions that answers carry. */
 export function checkLinearizability(
   history: readonly KvOperation[],
-  options: CheckOptions,
+  options: KeyOptions,
 ): LinearizabilityReport {
-  const { time = milliseconds, stepsMax } = options;
-  const refused = history.filter(({ outcome }) => outcome.status === 'fail');
-  const partitions = [...splitByKey(history, kvWrites)].map(
-    ([key, operations]): Partition<KeyState, KvInput, KvOutput> => ({
-      key,
-      operations,
-      model: kvModelFor(operations),
-      judge: judgeKey,
-    }),
-  );
-  const judged = judgePartitions(partitions, stepsMax, (key) => ({
-    time,
-    refused: refused.filter(({ input }) => input.key === key),
-    headline: kvHeadline,
-    couldExplain,
-  }));
-  const revisions = checkRevisions(history, time);
+  const judged =
+    judgeAtOnce(history, options) ??
+    judgeHistory(history, kvModelFor(history), options, (key) => ({
+      refused: history.filter(({ outcome, input }) => outcome.status === 'fail' && input.key === key),
+      headline: kvHeadline,
+      couldExplain,
+    }));
+  const revisions = checkRevisions(history, options);
   const verdict = revisions.violations.length > 0 ? 'violation' : judged.verdict;
   const revisionCheck: HistoryCheck = {
     ...revisionGuarantee,
@@ -63,11 +66,31 @@ export function checkLinearizability(
   };
 }
 
+/** Keys whose values were each written once, without a search. Null: it takes one, or an explanation. */
+function judgeAtOnce(
+  history: readonly KvOperation[],
+  { guarantee = linearizabilityGuarantee }: CheckOptions,
+): LinearizabilityReport | null {
+  const registers = registersOf(history);
+  if (registers === null) return null;
+  let count = 0;
+  const linearizations = [];
+  for (const [key, register] of registers) {
+    const { operations, ids } = register;
+    const judged = judgeUniqueWrites(register);
+    if (judged?.verdict !== 'linearizable') return null;
+    linearizations.push({ key, operations: judged.order.map((at) => ids[at] as number) });
+    count += operations.count;
+  }
+  const detail = `${plural(count, 'operation')} on ${plural(registers.size, 'key')}`;
+  const checks = [{ ...guarantee, status: 'passed', detail } as const];
+  return { verdict: 'linearizable', checks, violations: [], linearizations, explanations: [] };
+}
+
 /** A key that nobody compares by mod revision is a register, which is judged faster than any model. */
-const judgeKey: Judge<KvInput, KvOutput> = (operations, stepsMax) => {
-  const register = registerOfKey(operations);
-  if (register === null) return judgeByModel(kvModelFor(operations))(operations, stepsMax);
-  return searchRegister(register, timelineOf(operations, isOpen), stepsMax);
+const judgeKey: Judge<KvInput, KvOutput, SearchResult | null> = (operations, budget) => {
+  const [register] = registersOf(operations)?.values() ?? [];
+  return register === undefined ? null : judgeRegister(register, budget);
 };
 
 /** What one key holds. `modRevision` is 0 for an absent key and `unknownRevision` after a write nobody heard back from. */
@@ -88,10 +111,14 @@ function kvModel(tracksRevisions: boolean): Model<KeyState, KvInput, KvOutput> {
     value,
     modRevision: tracksRevisions ? (revision ?? unknownRevision) : unknownRevision,
   });
-  const step = (state: KeyState, input: KvInput, output: KvOutput | null): KeyState | typeof impossible => {
+  const step = (
+    state: KeyState,
+    input: KvInput,
+    output: KvOutput | undefined,
+  ): KeyState | typeof impossible => {
     switch (input.kind) {
       case 'get':
-        return output === null || (output.kind === 'get' && output.value === state.value)
+        return output === undefined || (output.kind === 'get' && output.value === state.value)
           ? state
           : impossible;
       case 'put':
@@ -110,19 +137,20 @@ function kvModel(tracksRevisions: boolean): Model<KeyState, KvInput, KvOutput> {
     }
   };
   return {
-    name: 'one key of a key-value store',
-    init: absent,
+    initial: absent,
+    part: ({ key }) => key,
     step,
+    fast: judgeKey,
     key: (state) => (state.value === null ? '' : `${state.modRevision}=${state.value}`),
     writes: kvWrites,
-    describeInput: describeKvInput,
-    describeOutput: describeKvOutput,
+    describe: (input, output) =>
+      describeKvInput(input) + (output === undefined ? '' : describeKvOutput(output)),
     describeState: ({ value }) => (value === null ? 'the key is absent' : `the value is ${quote(value)}`),
   };
 }
 
 /** Whether an operation can change its key: no if its answer says that it did not. */
-export function kvWrites({ kind }: KvInput, output: KvOutput | null): boolean {
+export function kvWrites({ kind }: KvInput, output: KvOutput | undefined): boolean {
   if (output?.kind === 'delete') return output.deleted > 0;
   if (output?.kind === 'compareAndSwap') return output.succeeded;
   return kind !== 'get';
@@ -139,12 +167,17 @@ function compare(
   return expected.modRevision === 0 ? false : null;
 }
 
-function comparesModRevision(operation: KvOperation): boolean {
-  const { input } = operation;
-  return input.kind === 'compareAndSwap' && 'modRevision' in input.expected;
+/** Null: absent; undefined: it names a mod revision. By the field, for `in` costs as much as all else that a get takes. */
+function valueExpected(expected: Expected): string | null | undefined {
+  return (expected as { readonly value?: string | null }).value;
 }
 
-/** The model that suits the operations of one key. */
+function comparesModRevision(operation: KvOperation): boolean {
+  const { input } = operation;
+  return input.kind === 'compareAndSwap' && valueExpected(input.expected) === undefined;
+}
+
+/** The model that suits a history. */
 export function kvModelFor(operations: readonly KvOperation[]): Model<KeyState, KvInput, KvOutput> {
   return kvModel(operations.some(comparesModRevision));
 }
@@ -174,7 +207,7 @@ function describeKvInput(input: KvInput): string {
   }
 }
 
-function describeKvOutput(_input: KvInput, output: KvOutput): string {
+function describeKvOutput(output: KvOutput): string {
   switch (output.kind) {
     case 'get':
       return output.value === null ? ' = absent' : ` = ${quote(output.value)}`;
@@ -187,40 +220,46 @@ function describeKvOutput(_input: KvInput, output: KvOutput): string {
   }
 }
 
-/** The operations of one key as a register's. Null if one of them compares a mod revision, which a register doesn't have. */
-export function registerOfKey(operations: readonly KvOperation[]): RegisterOperations | null {
-  if (operations.some(comparesModRevision)) return null;
-  const builder = new RegisterBuilder(operations.length, null);
-  for (const { input, outcome } of operations) {
-    addOperation(builder, input, outcome.status === 'ok' ? outcome.output : null);
+/** Each key as a register, without what says nothing. Null if somebody compares a mod revision, which a register doesn't have. */
+export function registersOf(history: readonly KvOperation[]): Map<string, Register> | null {
+  const table = new RegisterTable(history.length, null);
+  const numbers = new Map<string, number>();
+  for (const operation of history) {
+    const { input, outcome } = operation;
+    if (outcome.status === 'fail' || (outcome.status === 'unknown' && input.kind === 'get')) continue;
+    if (comparesModRevision(operation)) return null;
+    const { key } = input;
+    let number = numbers.get(key);
+    if (number === undefined) numbers.set(key, (number = table.register()));
+    addOperation(table, number, operation);
   }
-  return builder.finish();
+  const registers = table.finish();
+  return new Map([...numbers].map(([key, number]) => [key, registers[number] as Register]));
 }
 
 const absentNumber = 0;
 
-function addOperation(builder: RegisterBuilder, input: KvInput, output: KvOutput | null): void {
-  const open = output === null;
+function addOperation(table: RegisterTable, key: number, operation: KvOperation): void {
+  const { input, outcome } = operation;
+  const output = outcome.status === 'ok' ? outcome.output : undefined;
   if (input.kind === 'get') {
-    const value = output?.kind === 'get' ? builder.valueNumber(output.value) : absentNumber;
-    builder.add(open ? Condition.any : Condition.equal, value, noValue, open);
+    if (output?.kind !== 'get') table.add(key, operation, Condition.any, absentNumber, noValue);
+    else table.add(key, operation, Condition.equal, table.valueNumber(key, output.value), noValue);
   } else if (input.kind === 'put') {
-    builder.add(Condition.any, 0, builder.valueNumber(input.value), open);
+    table.add(key, operation, Condition.any, 0, table.valueNumber(key, input.value));
   } else if (input.kind === 'delete') {
-    if (output?.kind !== 'delete') builder.add(Condition.any, 0, absentNumber, open);
-    else if (output.deleted > 0) builder.add(Condition.notEqual, absentNumber, absentNumber, false);
-    else builder.add(Condition.equal, absentNumber, noValue, false);
+    if (output?.kind !== 'delete') table.add(key, operation, Condition.any, 0, absentNumber);
+    else if (output.deleted > 0) table.add(key, operation, Condition.notEqual, absentNumber, absentNumber);
+    else table.add(key, operation, Condition.equal, absentNumber, noValue);
   } else {
-    const expected = builder.valueNumber('value' in input.expected ? input.expected.value : null);
-    if (output?.kind === 'compareAndSwap' && !output.succeeded) {
-      builder.add(Condition.notEqual, expected, noValue, false);
-    } else {
-      builder.add(Condition.equal, expected, builder.valueNumber(input.value), open);
-    }
+    const expected = table.valueNumber(key, valueExpected(input.expected) ?? null);
+    if (output?.kind === 'compareAndSwap' && !output.succeeded)
+      table.add(key, operation, Condition.notEqual, expected, noValue);
+    else table.add(key, operation, Condition.equal, expected, table.valueNumber(key, input.value));
   }
 }
 
-type Context = HeadlineContext<KeyState, KvInput, KvOutput>;
+type Context = HeadlineContext<Possible<KeyState>, KvInput, KvOutput>;
 
 /** What an answered operation says about the value it found; null if nothing. */
 function found({ input, outcome }: KvOperation): { value: string | null; equal: boolean } | null {
@@ -234,7 +273,7 @@ function found({ input, outcome }: KvOperation): { value: string | null; equal: 
 
 /** The value that an operation sets (null: absent), undefined if it sets none. */
 function valueSet({ input, outcome }: KvOperation): string | null | undefined {
-  if (!kvWrites(input, outcome.status === 'ok' ? outcome.output : null)) return undefined;
+  if (!kvWrites(input, outcome.status === 'ok' ? outcome.output : undefined)) return undefined;
   if (input.kind === 'get') return undefined;
   return input.kind === 'delete' ? null : input.value;
 }
@@ -371,27 +410,32 @@ interface Answered {
 /** Checks what answers say about revisions; those without say nothing. Linear in the history. */
 function checkRevisions(
   history: readonly KvOperation[],
-  time: TimeText,
+  { time = milliseconds, hasVersions = false }: KeyOptions,
 ): { readonly looked: number; readonly violations: readonly HistoryViolation[] } {
-  const check = new RevisionCheck(history, time);
-  check.run();
-  return { looked: check.looked, violations: check.violations.slice(0, violationsMax) };
+  const parts = hasVersions ? [...partsOf(history, { part: ({ key }: KvInput) => key }).values()] : [history];
+  const checks = parts.map((part) => new RevisionCheck(part, time));
+  for (const check of checks) check.run();
+  return {
+    looked: checks.reduce((sum, { looked }) => sum + looked, 0),
+    violations: checks.flatMap(({ violations }) => violations).slice(0, violationsMax),
+  };
 }
 
 class RevisionCheck {
   readonly violations: HistoryViolation[] = [];
   looked = 0;
   private readonly history: readonly KvOperation[];
-  private readonly wording: Wording<KeyState, KvInput, KvOutput>;
+  private readonly wording: Wording<Possible<KeyState>, KvInput, KvOutput>;
   private readonly writeAt = new Map<number, KvOperation>();
   private readonly readAt = new Map<number, KvOperation>();
 
   constructor(history: readonly KvOperation[], time: TimeText) {
     this.history = history;
-    this.wording = new Wording(kvModelFor([]), time);
+    this.wording = new Wording(fullModel(kvModelFor([])), time);
   }
 
   run(): void {
+    if (!this.history.some(namesRevision)) return;
     this.ownRevisions();
     this.realTime();
     this.readRevisions();
@@ -499,6 +543,12 @@ class RevisionCheck {
     const both = `${this.wording.name(other)} and ${this.wording.name(read)}`;
     this.violate(`${both} both name revision ${modRevision}, but don't show the same pair`, read, [other]);
   }
+}
+
+function namesRevision({ outcome }: KvOperation): boolean {
+  if (outcome.status !== 'ok') return false;
+  const { output } = outcome;
+  return output.revision !== undefined || (output.kind === 'get' && output.modRevision !== undefined);
 }
 
 function answerOf(operation: KvOperation): Answered | null {

@@ -7,7 +7,7 @@
  * can't pass as a proof.
  */
 import { assert } from '../../../core/base/assert.ts';
-import type { Timeline } from '../history/operation.ts';
+import { type Operation, type Timeline, Times } from '../history/operation.ts';
 
 /**
  * Operations on one register (a cell that holds one value) in columns of numbers. Values are numbered: 0 is the initial
@@ -37,42 +37,145 @@ export const Condition = { any: 0, equal: 1, notEqual: 2 } as const;
 type ConditionKind = (typeof Condition)[keyof typeof Condition];
 export const noValue = -1;
 
-/** Fills the columns one operation after the other. */
-export class RegisterBuilder {
+export interface Register {
+  readonly operations: RegisterOperations;
+  readonly timeline: Timeline;
+  /** Of its operations. */
+  readonly ids: Float64Array;
+}
+
+/** Numbers of a register's values. Most operations name the one that was named last. */
+interface Values {
+  readonly numbers: Map<string | null, number>;
+  last: string | null;
+  lastNumber: number;
+}
+
+/**
+ * The histories of several registers, filled in one pass over all operations. A history is mostly larger than the processor's cache: to go through it
+ * register by register takes longer than to judge it.
+ */
+export class RegisterTable {
+  private readonly initial: string | null;
+  private readonly owner: Int32Array;
   private readonly condition: Uint8Array;
   private readonly conditionValue: Int32Array;
   private readonly set: Int32Array;
   private readonly open: Uint8Array;
-  private readonly numbers: Map<string | null, number>;
+  private readonly ids: Float64Array;
+  private readonly times: Times;
+  /** Of each register. */
+  private readonly values: Values[] = [];
+  private readonly counts: number[] = [];
   private count = 0;
 
   constructor(capacity: number, initial: string | null) {
+    this.initial = initial;
+    this.owner = new Int32Array(capacity);
     this.condition = new Uint8Array(capacity);
     this.conditionValue = new Int32Array(capacity);
     this.set = new Int32Array(capacity);
     this.open = new Uint8Array(capacity);
-    this.numbers = new Map([[initial, 0]]);
+    this.ids = new Float64Array(capacity);
+    this.times = new Times(capacity);
   }
 
-  valueNumber(value: string | null): number {
-    let number = this.numbers.get(value);
-    if (number === undefined) this.numbers.set(value, (number = this.numbers.size));
-    return number;
+  /** Another register: its number. */
+  register(): number {
+    this.counts.push(0);
+    const { initial } = this;
+    return this.values.push({ numbers: new Map([[initial, 0]]), last: initial, lastNumber: 0 }) - 1;
   }
 
-  add(condition: ConditionKind, conditionValue: number, set: number, open: boolean): void {
+  valueNumber(register: number, value: string | null): number {
+    const values = this.values[register] as Values;
+    if (value === values.last) return values.lastNumber;
+    const { numbers } = values;
+    let number = numbers.get(value);
+    if (number === undefined) numbers.set(value, (number = numbers.size));
+    values.last = value;
+    return (values.lastNumber = number);
+  }
+
+  add(
+    register: number,
+    operation: Operation<unknown, unknown>,
+    condition: ConditionKind,
+    conditionValue: number,
+    set: number,
+  ): void {
     const at = this.count++;
+    const isOpen = operation.outcome.status !== 'ok';
+    this.owner[at] = register;
+    this.counts[register] = (this.counts[register] as number) + 1;
     this.condition[at] = condition;
     this.conditionValue[at] = conditionValue;
     // Setting the value that the condition demands changes nothing: an observation.
     this.set[at] = condition === Condition.equal && set === conditionValue ? noValue : set;
-    this.open[at] = open ? 1 : 0;
+    this.open[at] = isOpen ? 1 : 0;
+    this.ids[at] = operation.id;
+    this.times.add(operation, isOpen);
   }
 
-  finish(): RegisterOperations {
-    const { count, condition, conditionValue, set, open } = this;
-    return { count, valueCount: this.numbers.size, condition, conditionValue, set, open };
+  finish(): Register[] {
+    const { owner, condition, conditionValue, set, open, count } = this;
+    const registers = this.values.map(({ numbers }, at) =>
+      emptyRegister(this.counts[at] as number, numbers.size),
+    );
+    const [filled, ranks] = [new Int32Array(registers.length), new Int32Array(registers.length)];
+    const placeOf = new Int32Array(count);
+    for (let i = 0; i < count; i++) {
+      const number = owner[i] as number;
+      const { operations, ids } = registers[number] as Register;
+      const at = filled[number] as number;
+      filled[number] = at + 1;
+      placeOf[i] = at;
+      ids[at] = this.ids[i] as number;
+      operations.condition[at] = condition[i] as number;
+      operations.conditionValue[at] = conditionValue[i] as number;
+      operations.set[at] = set[i] as number;
+      operations.open[at] = open[i] as number;
+    }
+    const { events } = this.times.inOrder();
+    for (const event of events) {
+      const i = event < 0 ? ~event : event;
+      const number = owner[i] as number;
+      const { timeline } = registers[number] as Register;
+      const [rank, at] = [ranks[number] as number, placeOf[i] as number];
+      ranks[number] = rank + 1;
+      timeline.events[rank] = event < 0 ? ~at : at;
+      (event < 0 ? timeline.returnRank : timeline.callRank)[at] = rank;
+    }
+    return registers.map(({ timeline, ...rest }, number) => {
+      const own = ranks[number] as number;
+      const returnRank = timeline.returnRank.map((rank) => (rank < 0 ? own : rank));
+      return {
+        ...rest,
+        timeline: { ...timeline, returnRank, ranks: own, events: timeline.events.subarray(0, own) },
+      };
+    });
   }
+}
+
+function emptyRegister(count: number, valueCount: number): Register {
+  const column = (): Int32Array => new Int32Array(count);
+  return {
+    operations: {
+      count,
+      valueCount,
+      condition: new Uint8Array(count),
+      conditionValue: column(),
+      set: column(),
+      open: new Uint8Array(count),
+    },
+    timeline: {
+      callRank: column(),
+      returnRank: column().fill(-1),
+      ranks: 0,
+      events: new Int32Array(2 * count),
+    },
+    ids: new Float64Array(count),
+  };
 }
 
 /** A value that no operation to come can tell from others like it. */
@@ -98,6 +201,10 @@ export interface RegisterPlan {
   /** Bit of each closed operation while it is pending. */
   readonly slot: Int32Array;
   readonly slotCount: number;
+  /** Equal for operations that do the same. */
+  readonly kindOf: Int32Array;
+  /** Of each write the last call, before its return, of somebody who must see its value; -1 for none. */
+  readonly wantedUntil: Int32Array;
   /** Last rank at which an operation that names the value is pending; -1 if none ever does. */
   readonly lastNamed: Int32Array;
   /** The same for operations that ask for the value to be another one, over all values. */
@@ -111,7 +218,7 @@ export interface RegisterPlan {
   readonly valuesByLastNamed: readonly number[];
 }
 
-export function planRegister(operations: RegisterOperations, timeline: Timeline): RegisterPlan {
+export function planRegister({ operations, timeline }: Register): RegisterPlan {
   const { lastNamed, lastNotEqual } = lastNamedRanks(operations, timeline);
   const { classes, classOf } = classify(operations, timeline, lastNamed, lastNotEqual);
   const columns = colour(classes);
@@ -125,6 +232,8 @@ export function planRegister(operations: RegisterOperations, timeline: Timeline)
   return {
     slot,
     slotCount,
+    kindOf: kindsOf(operations),
+    wantedUntil: wantedUntil(operations, timeline),
     lastNamed,
     lastNotEqual,
     classes,
@@ -133,6 +242,33 @@ export function planRegister(operations: RegisterOperations, timeline: Timeline)
     classesByDeath: byDeath,
     valuesByLastNamed: values,
   };
+}
+
+function kindsOf({ count, condition, conditionValue, set }: RegisterOperations): Int32Array {
+  const numbers = new Map<string, number>();
+  const kindOf = new Int32Array(count);
+  for (let i = 0; i < count; i++) {
+    const name = `${condition[i]} ${conditionValue[i]} ${set[i]}`;
+    const known = numbers.get(name) ?? numbers.size;
+    numbers.set(name, known);
+    kindOf[i] = known;
+  }
+  return kindOf;
+}
+
+function wantedUntil(
+  { count, valueCount, condition, conditionValue, set, open }: RegisterOperations,
+  { events, ranks }: Timeline,
+): Int32Array {
+  const until = new Int32Array(count).fill(-1);
+  const lastCall = new Int32Array(valueCount).fill(-1);
+  for (let rank = 0; rank < ranks; rank++) {
+    const event = events[rank] as number;
+    if (event < 0) until[~event] = lastCall[set[~event] as number] ?? -1;
+    else if (condition[event] === Condition.equal && open[event] === 0)
+      lastCall[conditionValue[event] as number] = rank;
+  }
+  return until;
 }
 
 function lastNamedRanks(
@@ -248,14 +384,13 @@ export interface Change {
  * path doesn't mention go unseen right before a change. The order is then checked from scratch, so that a mistake of the
  * search can't pass as a proof.
  */
-export function orderOf(
-  operations: RegisterOperations,
-  timeline: Timeline,
-  plan: RegisterPlan,
-  path: readonly Change[],
-): number[] {
-  const order = new Witness(operations, timeline, plan, path).build();
-  const wrong = refute(operations, timeline, order);
+export function orderOf(register: Register, plan: RegisterPlan, path: readonly Change[]): number[] {
+  return proven(register, new Witness(register, plan, path).build());
+}
+
+/** The order, looked through from scratch. */
+export function proven(register: Register, order: number[]): number[] {
+  const wrong = refute(register, order);
   assert(wrong === null, `the search found an order that is none: ${wrong}`);
   return order;
 }
@@ -272,12 +407,7 @@ class Witness {
   private waiting: number[] = [];
   private value = 0;
 
-  constructor(
-    operations: RegisterOperations,
-    timeline: Timeline,
-    plan: RegisterPlan,
-    path: readonly Change[],
-  ) {
+  constructor({ operations, timeline }: Register, plan: RegisterPlan, path: readonly Change[]) {
     this.operations = operations;
     this.timeline = timeline;
     this.plan = plan;
@@ -358,11 +488,9 @@ class Witness {
 }
 
 /** Why an order doesn't explain a register's history, or null if it does: O(n), and independent of any search. */
-export function refute(
-  { count, condition, conditionValue, set, open }: RegisterOperations,
-  { callRank, returnRank }: Timeline,
-  order: readonly number[],
-): string | null {
+export function refute({ operations, timeline }: Register, order: readonly number[]): string | null {
+  const { count, condition, conditionValue, set, open } = operations;
+  const { callRank, returnRank } = timeline;
   const seen = new Uint8Array(count);
   let value = 0;
   let latestCall = -1;

@@ -15,7 +15,8 @@
  *     client 2        read 1 |---|                 when write 1 returns it is done already: nothing is left to try
  */
 import type { Timeline } from '../history/operation.ts';
-import type { SearchResult } from './model.ts';
+import { judgeUniqueWrites } from './unique_writes.ts';
+import { type Budget, Meter, type SearchResult } from './model.ts';
 import {
   anyOther,
   type Change,
@@ -24,32 +25,65 @@ import {
   type OpenClass,
   orderOf,
   planRegister,
+  type Register,
   type RegisterOperations,
   type RegisterPlan,
 } from './register.ts';
 
+/** Without a search where each value was written once. */
+export function judgeRegister(register: Register, budget: Budget): SearchResult {
+  return judgeUniqueWrites(register) ?? searchRegister(register, budget);
+}
+
 /**
- * Exact. What keeps the sets of configurations small:
+ * Exact. First few configurations are kept, then ever more: where these lead to an order it is found at once, also with 50 clients whose values come
+ * again. What keeps the sets small beside that:
  *
  * - Observers are done as soon as the value fits: waiting gains nothing.
  * - A write makes all other pending writes optional, for they may have come right before it, seen by nobody.
  * - A write is applied only when it returns or when a pending operation asks for its effect: until then waiting is as good.
+ * - Of pending operations that do the same the one that returns first is applied: the others can still wait.
  * - A configuration that another one covers is dropped; values that nobody will ask for are one value.
- * - A configuration that lost a value which somebody still has to see and nobody can write again is dead.
+ * - A configuration that lost a value which somebody has to see before anybody can write it again is dead.
  */
-export function searchRegister(
-  operations: RegisterOperations,
-  timeline: Timeline,
-  stepsMax: number,
-): SearchResult {
-  return new RegisterSearch(operations, timeline).run(stepsMax);
+export function searchRegister(register: Register, budget: Budget): SearchResult {
+  const plan = planRegister(register);
+  let steps = 0;
+  for (let width = firstWidth; ; width *= widening) {
+    const search = new RegisterSearch(register, plan, width);
+    const found = search.run({ ...budget, stepsMax: budget.stepsMax - steps });
+    steps += found.steps;
+    // What was left out might have led to an order.
+    if (found.verdict !== 'violation' || !search.isCut) return { ...found, steps };
+    const { rank } = search.moment;
+    const from = Math.max(0, rank - windowPerPending * plan.slotCount);
+    const window = new RegisterSearch(register, plan, windowWidth);
+    const looked = window.run({ ...budget, stepsMax: budget.stepsMax - steps }, from, rank);
+    steps += looked.steps;
+    if (looked.verdict === 'violation' && !window.isCut) return { ...looked, steps };
+  }
 }
 
+/**
+ * Where few configurations end, the reason may lie close by: then no configuration at all gets from a little earlier to there, whatever came
+ * before. Events for each operation that may be pending, and configurations.
+ */
+const windowPerPending = 4;
+const windowWidth = 2048;
+
+/** Configurations that are kept from one return to the next. An order is mostly found among few; that there is none takes all. */
+const firstWidth = 8;
+const widening = 4;
+
+/** Rows that one return may add for each that is kept, before the rest is left out. */
+const growthMax = 16;
+
 class RegisterSearch {
+  private readonly register: Register;
   private readonly operations: RegisterOperations;
   private readonly timeline: Timeline;
   private readonly plan: RegisterPlan;
-  private readonly moment: Moment;
+  readonly moment: Moment;
   private readonly log = new ChangeLog();
   private current: Configurations;
   private spare: Configurations;
@@ -58,34 +92,59 @@ class RegisterSearch {
   private nextClassDeath = 0;
   private nextValueEnd = 0;
   private derived = 0;
+  private expansions = 0;
+  /** By kind of operation, the last expansion in which one of it was tried. */
+  private readonly triedAt: Int32Array;
+  private readonly width: number;
+  /** Configurations were left out. */
+  isCut = false;
 
-  constructor(operations: RegisterOperations, timeline: Timeline) {
+  constructor(register: Register, plan: RegisterPlan, width: number) {
+    const { operations, timeline } = register;
+    this.register = register;
+    this.width = width;
     this.operations = operations;
     this.timeline = timeline;
-    this.plan = planRegister(operations, timeline);
-    this.moment = new Moment(operations, this.plan);
+    this.plan = plan;
+    this.moment = new Moment(register, plan);
     const make = (): Configurations =>
       new Configurations(wordsOf(this.plan), this.plan.columns, operations.valueCount);
     [this.current, this.spare, this.closure] = [make(), make(), make()];
     this.scratch = new Int32Array(this.closure.stride);
+    this.triedAt = new Int32Array(operations.count);
   }
 
-  run(stepsMax: number): SearchResult {
+  /** `from`: begins there, with whatever may be by then. `until`: what gets there says nothing more. */
+  run(budget: Budget, from = 0, until = never): SearchResult {
+    const meter = new Meter(budget);
     const { events, ranks } = this.timeline;
     const { moment } = this;
-    this.scratch[valueAt] = moment.alive(0);
-    this.scratch[nodeAt] = -1;
-    this.current.insert(this.scratch, 0);
+    if (from === 0) this.begin([0]);
     for (let rank = 0; rank < ranks; rank++) {
       moment.rank = rank;
+      if (rank === from && from > 0)
+        this.begin(Array.from({ length: this.operations.valueCount + 1 }, (_, at) => at - 1));
       const event = events[rank] as number;
       if (event >= 0) this.onCall(event);
-      else if (!this.onReturn(~event, stepsMax))
-        return { verdict: 'unknown', order: [], steps: this.steps() };
-      if (this.current.count === 0) return { verdict: 'violation', order: [], steps: this.steps() };
+      else if (!this.onReturn(~event, meter)) return { verdict: 'unknown', order: [], steps: this.steps() };
+      if (rank >= from && this.current.count === 0)
+        return { verdict: 'violation', order: [], steps: this.steps() };
+      if (rank === until) return { verdict: 'unknown', order: [], steps: this.steps() };
     }
-    const order = orderOf(this.operations, this.timeline, this.plan, this.pathOfFirst());
+    const order = orderOf(this.register, this.plan, this.pathOfFirst());
     return { verdict: 'linearizable', order, steps: this.steps() };
+  }
+
+  /** The register holds one of these. What is pending needs no more to be done, and still can be: nothing that may have been is better off. */
+  private begin(values: readonly number[]): void {
+    const { scratch, moment } = this;
+    scratch.fill(0);
+    scratch[nodeAt] = -1;
+    for (const operation of moment.pending) moment.setDone(scratch, 0, operation);
+    for (const value of values) {
+      scratch[valueAt] = moment.alive(value);
+      this.current.insert(scratch, 0);
+    }
   }
 
   private steps(): number {
@@ -107,7 +166,7 @@ class RegisterSearch {
       moment.callOpen(operation);
       return;
     }
-    moment.pending.push(operation);
+    moment.call(operation, this.timeline.returnRank);
     if (operations.set[operation] !== noValue) return;
     const { rows, stride, count } = this.current;
     for (let base = 0; base < count * stride; base += stride) {
@@ -116,18 +175,49 @@ class RegisterSearch {
   }
 
   /** Leaves in `current` the configurations in which the operation is done. False if the budget ran out. */
-  private onReturn(operation: number, stepsMax: number): boolean {
+  private onReturn(operation: number, meter: Meter): boolean {
     const { current } = this;
     let settled = true;
     for (let row = 0; row < current.count && settled; row++) {
       if (!current.isRemoved(row)) settled = !this.mustExpand(current.rows, row * current.stride, operation);
     }
     if (!settled) {
-      if (!this.close(operation, stepsMax)) return false;
+      if (!this.close(operation, meter)) return false;
       this.collect(operation);
     }
     this.forget(operation);
+    if (this.current.count > this.width) this.narrow();
     return true;
+  }
+
+  /** Keeps the most promising. */
+  private narrow(): void {
+    const { current, spare, width } = this;
+    const rows: number[] = [];
+    for (let row = 0; row < current.count; row++) if (!current.isRemoved(row)) rows.push(row);
+    if (rows.length <= width) return;
+    this.isCut = true;
+    const scores = new Map(rows.map((row) => [row, this.scoreOf(row)]));
+    rows.sort((a, b) => (scores.get(b) as number) - (scores.get(a) as number) || a - b);
+    spare.clear();
+    for (const row of rows.slice(0, width)) spare.insert(current.rows, row * current.stride);
+    [this.current, this.spare] = [spare, current];
+  }
+
+  /** It is good to have seen much, and bad to have spent a write that others will want: found by trying, with 10 to 50 clients and 2 to 100 values. */
+  private scoreOf(row: number): number {
+    const { moment, operations, plan, current } = this;
+    const base = row * current.stride;
+    let score = 0;
+    for (const operation of moment.pending) {
+      if (operations.set[operation] === noValue) {
+        if (moment.isDone(current.rows, base, operation)) score++;
+      } else if ((plan.wantedUntil[operation] as number) > moment.rank) {
+        if (moment.isUsed(current.rows, base, operation)) score -= 2;
+      }
+    }
+    for (const number of moment.openClasses) score -= current.rows[base + moment.counterOf(number)] as number;
+    return score;
   }
 
   /** Whether something is left to try with the returning operation: it isn't done, or done unseen and could still be seen. */
@@ -139,15 +229,24 @@ class RegisterSearch {
   }
 
   /** Fills `closure` with what can be reached from `current` by orders that end with the operation. */
-  private close(operation: number, stepsMax: number): boolean {
+  private close(operation: number, meter: Meter): boolean {
     const { current, closure } = this;
     closure.clear();
     for (let row = 0; row < current.count; row++) {
       if (!current.isRemoved(row)) closure.insert(current.rows, row * current.stride);
     }
+    let settled = 0;
     for (let row = 0; row < closure.count; row++) {
-      if (closure.isRemoved(row) || !this.mustExpand(closure.rows, row * closure.stride, operation)) continue;
-      if (this.steps() > stepsMax) return false;
+      if (closure.isRemoved(row)) continue;
+      if (!this.mustExpand(closure.rows, row * closure.stride, operation)) {
+        settled++;
+        continue;
+      }
+      if (meter.isSpent(this.steps(), closure.count)) return false;
+      if (settled > 0 && row > this.width * growthMax) {
+        this.isCut = true;
+        return true;
+      }
       this.expand(row, operation);
     }
     return true;
@@ -238,10 +337,14 @@ class RegisterSearch {
     const wantsOther = moment.isOtherWanted(closure.rows, row * closure.stride);
     const helps = (written: number): boolean =>
       (wantsOther && written !== value) || moment.isWanted(closure.rows, row * closure.stride, written);
+    const tried = ++this.expansions;
     for (const operation of moment.pending) {
       if (set[operation] === noValue || moment.isUsed(closure.rows, row * closure.stride, operation))
         continue;
       if (!moment.holds(operation, value)) continue;
+      const kind = this.plan.kindOf[operation] as number;
+      if (this.triedAt[kind] === tried) continue;
+      this.triedAt[kind] = tried;
       const waits = condition[operation] === Condition.any && operation !== target;
       if (!waits || helps(moment.alive(set[operation] as number))) this.apply(row, operation);
     }
@@ -308,40 +411,72 @@ class Moment {
   readonly operations: RegisterOperations;
   readonly plan: RegisterPlan;
   rank = 0;
-  /** Closed operations between call and return. */
+  /** Closed operations between call and return, in the order of their returns. */
   readonly pending: number[] = [];
   /** Classes of open operations that were called and can still matter, and how many were called of each class. */
   readonly openClasses: number[] = [];
   readonly openCalled: Int32Array;
-  /** Per value: closed operations that must still see it, and operations that may still write it. */
-  private readonly observersLeft: Int32Array;
-  private readonly writersLeft: Int32Array;
+  /** Per value: when the next one is called that may write it, and the first return of those to come that must see it. */
+  private readonly nextWriter: Int32Array;
+  private readonly nextSeen: Int32Array;
+  /** The same after the call of an operation: of what it sets, and of what it must see. */
+  private readonly writerAfter: Int32Array;
+  private readonly seenAfter: Int32Array;
   private readonly usedAt: number;
   private readonly countersAt: number;
+  private readonly returnRank: Int32Array;
 
-  constructor(operations: RegisterOperations, plan: RegisterPlan) {
+  constructor({ operations, timeline }: Register, plan: RegisterPlan) {
     this.operations = operations;
     this.plan = plan;
+    this.returnRank = timeline.returnRank;
     const { count, valueCount } = operations;
     const words = wordsOf(plan);
     this.usedAt = masksAt + words;
     this.countersAt = masksAt + 2 * words;
     this.openCalled = new Int32Array(plan.classes.length);
-    this.observersLeft = new Int32Array(valueCount);
-    this.writersLeft = new Int32Array(valueCount);
-    for (let i = 0; i < count; i++) this.expect(i, 1);
+    this.nextWriter = new Int32Array(valueCount).fill(never);
+    this.nextSeen = new Int32Array(valueCount).fill(never);
+    this.writerAfter = new Int32Array(count);
+    this.seenAfter = new Int32Array(count);
+    for (let rank = timeline.ranks - 1; rank >= 0; rank--) {
+      const operation = timeline.events[rank] as number;
+      if (operation >= 0) this.foresee(operation, rank, timeline.returnRank[operation] as number);
+    }
   }
 
-  private expect(operation: number, by: number): void {
+  /** From the last call to the first. */
+  private foresee(operation: number, callRank: number, returnRank: number): void {
     const { condition, conditionValue, set, open } = this.operations;
-    if (condition[operation] === Condition.equal && open[operation] === 0) {
-      bump(this.observersLeft, conditionValue[operation] as number, by);
+    const [seen, written] = [conditionValue[operation] as number, set[operation] as number];
+    if (written !== noValue) {
+      this.writerAfter[operation] = this.nextWriter[written] as number;
+      this.nextWriter[written] = callRank;
     }
-    if (set[operation] !== noValue) bump(this.writersLeft, set[operation] as number, by);
+    if (condition[operation] !== Condition.equal || open[operation] === 1) return;
+    this.seenAfter[operation] = this.nextSeen[seen] as number;
+    this.nextSeen[seen] = Math.min(returnRank, this.nextSeen[seen] as number);
+  }
+
+  /** An operation was called: what was to come is a little less. */
+  private pass(operation: number): void {
+    const { condition, conditionValue, set, open } = this.operations;
+    const written = set[operation] as number;
+    if (written !== noValue) this.nextWriter[written] = this.writerAfter[operation] as number;
+    if (condition[operation] === Condition.equal && open[operation] === 0)
+      this.nextSeen[conditionValue[operation] as number] = this.seenAfter[operation] as number;
+  }
+
+  call(operation: number, returnRank: Int32Array): void {
+    this.pass(operation);
+    const end = returnRank[operation] as number;
+    const at = this.pending.findIndex((other) => (returnRank[other] as number) > end);
+    this.pending.splice(at < 0 ? this.pending.length : at, 0, operation);
   }
 
   /** An open operation was called. One called after its own class died belongs to the heir. */
   callOpen(operation: number): void {
+    this.pass(operation);
     let number = this.plan.classOf[operation] as number;
     if (number < 0) return;
     const { death, heir } = this.plan.classes[number] as OpenClass;
@@ -365,12 +500,25 @@ class Moment {
     return heir;
   }
 
-  /** A closed operation returned. True if what it wrote must still be seen by somebody and can't be written any more. */
+  /** A closed operation returned. True if what it wrote must be seen before anybody else can write it. */
   returned(operation: number): boolean {
     this.pending.splice(this.pending.indexOf(operation), 1);
-    this.expect(operation, -1);
     const set = this.operations.set[operation] as number;
-    return set !== noValue && this.writersLeft[set] === 0 && (this.observersLeft[set] as number) > 0;
+    return set !== noValue && this.firstToSee(set) < (this.nextWriter[set] as number);
+  }
+
+  private endOf(operation: number): number {
+    return this.returnRank[operation] as number;
+  }
+
+  /** The first return of all that must see a value, whether it was called already or not. */
+  private firstToSee(value: number): number {
+    const { condition, conditionValue } = this.operations;
+    const called = this.pending.find(
+      (operation) => condition[operation] === Condition.equal && conditionValue[operation] === value,
+    );
+    const [next, end] = [this.nextSeen[value] as number, called === undefined ? never : this.endOf(called)];
+    return Math.min(next, end);
   }
 
   /** The value, or `anyOther` if nobody will ask for it by name. */
@@ -426,24 +574,24 @@ class Moment {
     return false;
   }
 
-  /** Whether somebody still has to see a value that the configuration doesn't hold, and nobody is left to write it. */
+  /** Whether somebody has to see a value that the configuration doesn't hold, before anybody can write it. */
   isLost(rows: Int32Array, base: number, value: number): boolean {
     const { condition, conditionValue, set } = this.operations;
-    let observersLeft = this.observersLeft[value] as number;
-    let writersLeft = this.writersLeft[value] as number;
-    if (observersLeft === 0) return false;
+    const next = this.nextWriter[value] as number;
+    let isNeeded = (this.nextSeen[value] as number) < next;
     for (const operation of this.pending) {
-      if (condition[operation] === Condition.equal && conditionValue[operation] === value) {
-        if (this.isDone(rows, base, operation)) observersLeft--;
-      }
-      if (set[operation] === value && this.isUsed(rows, base, operation)) writersLeft--;
+      if (set[operation] === value && !this.isUsed(rows, base, operation)) return false;
+      isNeeded ||=
+        condition[operation] === Condition.equal &&
+        conditionValue[operation] === value &&
+        this.endOf(operation) < next &&
+        !this.isDone(rows, base, operation);
     }
-    for (const number of this.openClasses) {
-      if ((this.plan.classes[number] as OpenClass).set === value) {
-        writersLeft -= rows[base + this.counterOf(number)] as number;
-      }
-    }
-    return observersLeft > 0 && writersLeft <= 0;
+    if (!isNeeded) return false;
+    return !this.openClasses.some(
+      (number) =>
+        (this.plan.classes[number] as OpenClass).set === value && this.isAvailable(rows, base, number),
+    );
   }
 
   // --- bits of pending operations
@@ -503,6 +651,9 @@ const valueAt = 0;
 /** Node of the log of changes that led here. */
 const nodeAt = 1;
 const masksAt = 2;
+
+/** A rank behind all others. */
+const never = 0x7fffffff;
 
 const initialRows = 16;
 const removed = -2;

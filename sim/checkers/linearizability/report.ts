@@ -41,7 +41,7 @@ export const milliseconds: TimeText = (ns) => {
 };
 
 /** For histories whose times are line numbers of a log. */
-export const lineOfLog: TimeText = (ns) => `line ${ns}`;
+export const lineOfLog: TimeText = (ns) => `line ${Math.floor(ns)}`;
 
 /** `from 300 ms to 310 ms`; `at 300 ms` where both read the same. */
 export function spanText(time: TimeText, fromNs: number, toNs: number): string {

@@ -9,22 +9,26 @@
  * so it has a budget; when that is used up the answer is `unknown`.
  */
 import { type Timeline, timelineOf } from '../history/operation.ts';
-import { type Candidate, impossible, isOpen, type Judge, type Model, type SearchResult } from './model.ts';
-
-/**
- * Searches an order of the operations that respects real time and that the model answers as the history says. Open operations are kept apart
- * and tried last, for most of them never matter.
- */
-function searchWingGongLowe<State, Input, Output>(
-  model: Model<State, Input, Output>,
-  candidates: readonly Candidate<Input, Output>[],
-  timeline: Timeline,
-  stepsMax: number,
-): SearchResult {
-  return new Search(model, candidates, timeline).run(stepsMax);
-}
+import {
+  type Budget,
+  type FullModel,
+  fullModel,
+  impossible,
+  isOpen,
+  type Judge,
+  Meter,
+  type Model,
+  type SearchResult,
+} from './model.ts';
 
 const none = -1;
+
+/** One operation as the search sees it. An open one may take effect at any time after its call, or never. */
+interface Candidate<Input, Output> {
+  readonly input: Input;
+  readonly output: Output | undefined;
+  readonly open: boolean;
+}
 
 interface Known<State> {
   readonly id: number;
@@ -32,8 +36,9 @@ interface Known<State> {
   readonly next: Known<State> | null;
 }
 
+/** Open operations are kept apart and tried last, for most of them never matter. */
 class Search<State, Input, Output> {
-  private readonly model: Model<State, Input, Output>;
+  private readonly model: FullModel<State, Input, Output>;
   private readonly candidates: readonly Candidate<Input, Output>[];
   private readonly timeline: Timeline;
   /** Ranks of closed operations' events, linked; `ranks` is the sentinel at both ends. */
@@ -59,12 +64,12 @@ class Search<State, Input, Output> {
   private readonly memo = new SearchMemo();
 
   constructor(
-    model: Model<State, Input, Output>,
+    model: FullModel<State, Input, Output>,
     candidates: readonly Candidate<Input, Output>[],
     timeline: Timeline,
   ) {
     this.model = model;
-    this.lastState = model.init;
+    this.lastState = model.initial;
     this.candidates = candidates;
     this.timeline = timeline;
     const { ranks, events } = timeline;
@@ -93,16 +98,17 @@ class Search<State, Input, Output> {
     this.previous[following] = rank;
   }
 
-  run(stepsMax: number): SearchResult {
+  run(budget: Budget): SearchResult {
+    const meter = new Meter(budget);
     const { model, candidates, timeline, order, undoStates } = this;
     const end = timeline.ranks;
-    let state = model.init;
+    let state = model.initial;
     let steps = 0;
     // Where to look next: a rank in the list, or once a return is reached, a position in `open`.
     let at = this.next[end] as number;
     let openAt = none;
     while (this.closedLeft > 0) {
-      if (++steps > stepsMax) return { verdict: 'unknown', order: [], steps };
+      if (meter.isSpent(++steps, this.memo.entries)) return { verdict: 'unknown', order: [], steps };
       const event = timeline.events[at] as number;
       // A return whose operation is not linearized: nothing behind it may come before it. The open ones are left to try.
       if (openAt === none && event < 0) openAt = 0;
@@ -123,7 +129,14 @@ class Search<State, Input, Output> {
       }
       const { input, output } = candidates[operation] as Candidate<Input, Output>;
       const stepped = model.step(state, input, output);
-      if (stepped !== impossible && this.linearize(operation, stepped)) {
+      // One without an answer that changes nothing explains nothing: it may as well never have happened.
+      const isIdle = openAt !== none && stepped !== impossible && this.idOf(stepped) === this.idOf(state);
+      if (
+        stepped !== impossible &&
+        !isIdle &&
+        !this.hidesLast(input, output, stepped) &&
+        this.linearize(operation, stepped)
+      ) {
         undoStates.push(state);
         order.push(operation);
         state = stepped;
@@ -134,6 +147,17 @@ class Search<State, Input, Output> {
       }
     }
     return { verdict: 'linearizable', order, steps };
+  }
+
+  /**
+   * Whether the operation placed last has no answer, and this one would lead to the same state without it: a lost write that is overwritten at once.
+   * That order is tried anyway. Without this rule n lost writes are 2^n ways to the same place.
+   */
+  private hidesLast(input: Input, output: Output | undefined, stepped: State): boolean {
+    const last = this.order.at(-1);
+    if (last === undefined || this.candidates[last]?.open !== true) return false;
+    const without = this.model.step(this.undoStates.at(-1) as State, input, output);
+    return without !== impossible && (without === stepped || this.idOf(without) === this.idOf(stepped));
   }
 
   private nextOpen(from: number, beforeRank: number): number {
@@ -185,7 +209,7 @@ class Search<State, Input, Output> {
     while (known !== null && equal?.(known.state, state) === false) known = known.next;
     if (known === null) {
       // Only who compares needs the state again.
-      known = { id: this.states++, state: equal === undefined ? this.model.init : state, next: first };
+      known = { id: this.states++, state: equal === undefined ? this.model.initial : state, next: first };
       this.stateIds.set(key, known);
     }
     const { id } = known;
@@ -215,15 +239,16 @@ class Search<State, Input, Output> {
   }
 }
 
-/** The judge for any model. */
+/** The judge for any model: by the search, whatever faster way there is. */
 export function judgeByModel<State, Input, Output>(model: Model<State, Input, Output>): Judge<Input, Output> {
-  return (operations, stepsMax) => {
+  const full = fullModel(model);
+  return (operations, budget) => {
     const candidates = operations.map((operation): Candidate<Input, Output> => ({
       input: operation.input,
-      output: operation.outcome.status === 'ok' ? operation.outcome.output : null,
+      output: operation.outcome.status === 'ok' ? operation.outcome.output : undefined,
       open: isOpen(operation),
     }));
-    return searchWingGongLowe(model, candidates, timelineOf(operations, isOpen), stepsMax);
+    return new Search(full, candidates, timelineOf(operations, isOpen)).run(budget);
   };
 }
 
@@ -238,7 +263,7 @@ class SearchMemo {
   private arena = new Int32Array(initialWords);
   private used = 1;
   private buckets = new Int32Array(initialBuckets);
-  private entries = 0;
+  entries = 0;
 
   /** Adds (state, set[from, to) with `from` full words before it); false if it was there. */
   add(state: number, set: Int32Array, from: number, to: number): boolean {

@@ -86,7 +86,13 @@ export function checkRegistrations(
   limits: { readonly calmNs: number | null; readonly slackNs: number },
 ): RecipeViolation<RegistrationRule>[] {
   const violations: RecipeViolation<RegistrationRule>[] = [];
-  const byInstance = new Map(registrations.map((registration) => [registration.instance, registration]));
+  const lives = new Map<string, Registration[]>();
+  for (const each of [...registrations].sort((a, b) => a.renewedNs - b.renewedNs))
+    lives.set(each.instance, [...(lives.get(each.instance) ?? []), each]);
+  /** Of several with one name that which was not over when it was seen. */
+  const lifeOf = (instance: string, seenNs: number): Registration | undefined =>
+    lives.get(instance)?.find(({ renewedNs, ttlNs }) => renewedNs + ttlNs > seenNs) ??
+    lives.get(instance)?.at(-1);
   const listed = new Map<string, number>();
   sightings.forEach((sighting, at) => {
     const { watcher, instance, ns } = sighting;
@@ -95,9 +101,10 @@ export function checkRegistrations(
       listed.set(name, at);
       return;
     }
-    lateness(at, listed.get(name));
+    const since = listed.get(name);
+    lateness(at, since);
     listed.delete(name);
-    const life = byInstance.get(instance);
+    const life = lifeOf(instance, sightings[since ?? -1]?.ns ?? -Infinity);
     if (life === undefined || (life.leftNs !== null && life.leftNs <= ns)) return;
     const early = life.renewedNs + life.ttlNs - ns;
     if (early <= 0) return;
@@ -110,7 +117,7 @@ export function checkRegistrations(
   function lateness(gone: number, at: number | undefined): void {
     const sighting = at === undefined ? undefined : sightings[at];
     if (at === undefined || sighting === undefined || limits.calmNs === null) return;
-    const life = byInstance.get(sighting.instance);
+    const life = lifeOf(sighting.instance, sighting.ns);
     if (life === undefined || life.crashedNs === null) return;
     const due = Math.max(limits.calmNs, life.crashedNs + life.ttlNs + limits.slackNs, sighting.ns);
     const until = sightings[gone]?.ns ?? Infinity;

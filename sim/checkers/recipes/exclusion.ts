@@ -220,7 +220,9 @@ export function checkSoleOwner(holds: readonly SureHold[]): RecipeViolation<'one
     const hold = holds[at] as SureHold;
     const before = latest.get(hold.resource);
     const previous = before === undefined ? undefined : holds[before];
-    if (before !== undefined && previous !== undefined && previous.untilNs > hold.fromNs) {
+    // One hold may be told renewal by renewal.
+    const isAnother = previous?.token !== hold.token;
+    if (before !== undefined && previous !== undefined && isAnother && previous.untilNs > hold.fromNs) {
       const sentence = `${hold.owner} got ${hold.resource} (token ${hold.token}) while ${previous.owner} (token ${previous.token}) had it and its session was alive`;
       violations.push({ rule: 'one owner', sentence, involved: [before, at] });
     }
@@ -259,6 +261,7 @@ export function checkObservers(
 ): RecipeViolation<ObserverRule>[] {
   const said = new Set(proclaimed.map(({ election, value }) => JSON.stringify([election, value])));
   const last = new Map<string, ObservedLeader>();
+  const byRevision = new Map<string, string>();
   const violations: RecipeViolation<ObserverRule>[] = [];
   observed.forEach((seen, at) => {
     const { election, observer, token, modRevision, value } = seen;
@@ -275,6 +278,13 @@ export function checkObservers(
       const sentence = `${observer} saw ${value} as the leader's word in ${election}, which nobody said`;
       violations.push({ rule: 'no inventions', sentence, involved: [at] });
     }
+    const word = JSON.stringify([election, modRevision]);
+    const other = byRevision.get(word) ?? value;
+    if (other !== value) {
+      const sentence = `${observer} saw ${value} at revision ${modRevision} of ${election}, where ${other} was seen, too`;
+      violations.push({ rule: 'no inventions', sentence, involved: [at] });
+    }
+    byRevision.set(word, other);
     last.set(name, seen);
   });
   return violations;

@@ -8,10 +8,14 @@
 import { compareStrings } from '../../../core/base/bytes.ts';
 import type { Fields } from '../history/file_reading.ts';
 import type { Operation, Outcome } from '../history/operation.ts';
-import { judgePartitions, type LinearizabilityReport } from '../linearizability/check.ts';
-import { impossible, type Model, type Partition } from '../linearizability/model.ts';
-import { type HistoryViolation, milliseconds, plural, type TimeText } from '../linearizability/report.ts';
-import { judgeByModel } from '../linearizability/wing_gong_lowe.ts';
+import {
+  type CheckOptions,
+  judgeHistory,
+  type LinearizabilityReport,
+  undecided,
+} from '../linearizability/check.ts';
+import { impossible, type Model } from '../linearizability/model.ts';
+import { plural } from '../linearizability/report.ts';
 import { judgedBySearch, ofType, onlyTypes, type RecipeForm, statusOf, texts, timesOf } from './recipe.ts';
 
 const membershipGuarantee = {
@@ -35,7 +39,7 @@ export interface MembershipHistory {
 
 export function checkMembership(
   { first, operations, last }: MembershipHistory,
-  { stepsMax, time = milliseconds }: { readonly stepsMax: number; readonly time?: TimeText },
+  options: CheckOptions,
 ): LinearizabilityReport {
   const relevant = operations
     .filter(
@@ -44,32 +48,17 @@ export function checkMembership(
     )
     // A look that may be old fits anywhere before its answer.
     .map((each, at) => (each.input.stale === true ? { ...each, callNs: -1, callSequence: at } : each));
-  const model = membershipModel(first);
-  const partition: Partition<MembershipState, MembershipRequest, MembershipResponse> = {
-    key: 'the membership',
-    operations: [...relevant, ...lastLooks(last, relevant)],
-    model,
-    judge: judgeByModel(model),
-  };
-  const report = judgePartitions([partition], stepsMax, () => ({
-    time,
-    refused: [],
-    headline: () => null,
-    couldExplain: () => false,
-  }));
-  const violations = report.violations.map((each): HistoryViolation => ({
-    ...each,
-    check: membershipGuarantee.name,
-  }));
-  const detail = plural(relevant.length, 'operation');
-  const checks = report.checks.map((check) => ({ ...check, ...membershipGuarantee, detail }));
+  const report = judgeHistory([...relevant, ...lastLooks(last, relevant)], membershipModel(first), {
+    ...options,
+    guarantee: membershipGuarantee,
+  });
   const isNameless = relevant.some(
     ({ input, outcome }) => input.kind === 'add' && outcome.status === 'unknown',
   );
-  if (report.verdict !== 'violation' || !isNameless) return { ...report, violations, checks };
-  const why = 'nobody knows the id that an add without an answer gave';
-  const undecided = checks.map((check) => ({ ...check, status: 'unknown' as const, detail: why }));
-  return { ...report, verdict: 'unknown', violations: [], checks: undecided };
+  if (report.verdict === 'violation' && isNameless)
+    return undecided(report, 'nobody knows the id that an add without an answer gave');
+  const detail = plural(relevant.length, 'operation');
+  return { ...report, checks: report.checks.map((check) => ({ ...check, detail })) };
 }
 
 /** What each member knows in the end, as looks after everything else. */
@@ -146,14 +135,12 @@ function membershipModel(
   first: readonly MemberView[],
 ): Model<MembershipState, MembershipRequest, MembershipResponse> {
   return {
-    name: 'the membership',
-    init: { members: new Map(first.map((view) => [view.id, memberOf(view)])), removed: new Set() },
+    part: () => 'the membership',
+    initial: { members: new Map(first.map((view) => [view.id, memberOf(view)])), removed: new Set() },
     step,
     key: ({ members, removed }) => JSON.stringify([rows(members), [...removed].sort(compareStrings)]),
-    writes: ({ kind }, response) => kind !== 'list' && (response === null || response.error === null),
-    describeInput,
-    describeOutput: (_request, response) =>
-      response.error !== null ? `: ${response.error}` : namesOf(response.members),
+    writes: ({ kind }, response) => kind !== 'list' && (response === undefined || response.error === null),
+    describe: (request, response) => describeInput(request) + describeOutput(response),
     describeState: ({ members }) =>
       `the members are ${rows(members)
         .map(([id, learner]) => (learner ? `${id} (learner)` : id))
@@ -164,14 +151,14 @@ function membershipModel(
 function step(
   state: MembershipState,
   request: MembershipRequest,
-  response: MembershipResponse | null,
+  response: MembershipResponse | undefined,
 ): MembershipState | typeof impossible {
   const changed = effect(state, request, response);
   if (typeof changed === 'string') {
     // Without an answer it may have had no effect, but then it needs no place.
     return response?.error === changed ? state : impossible;
   }
-  if (response === null) return changed;
+  if (response === undefined) return changed;
   if (response.error !== null) return impossible;
   return shows(changed, response);
 }
@@ -179,7 +166,7 @@ function step(
 function effect(
   { members, removed }: MembershipState,
   { kind, id = '', learner = false, peerUrls }: MembershipRequest,
-  response: MembershipResponse | null,
+  response: MembershipResponse | undefined,
 ): MembershipState | 'notFound' | 'notLearner' | 'exists' {
   if (kind === 'list') return { members, removed };
   const urls = peerUrls === undefined ? null : urlsText(peerUrls);
@@ -252,6 +239,11 @@ function rows(members: ReadonlyMap<string, Member>): [string, boolean, string | 
 
 // --- words
 
+function describeOutput(response: MembershipResponse | undefined): string {
+  if (response === undefined) return '';
+  return response.error === null ? namesOf(response.members) : `: ${response.error}`;
+}
+
 function describeInput({ kind, id, learner, peerUrls, stale }: MembershipRequest): string {
   const parts = [
     ...(id === undefined ? [] : [id]),
@@ -297,7 +289,7 @@ const membershipForm: RecipeForm = {
     }).items;
     return {
       operations: lines.length,
-      judge: (stepsMax) => judgedBySearch(checkMembership({ first, operations, last }, { stepsMax })),
+      judge: (budget) => judgedBySearch(checkMembership({ first, operations, last }, budget)),
     };
   },
 };

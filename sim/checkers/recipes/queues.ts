@@ -8,7 +8,19 @@
  * Times decide only where one operation was over before the other began. Linear but for sorting: no search.
  */
 import type { Fields } from '../history/file_reading.ts';
-import { foundIn, isOver, judged, type RecipeForm, type RecipeViolation, span, type Span } from './recipe.ts';
+import type { Operation } from '../history/operation.ts';
+import { type CheckOptions, judgeHistory, type LinearizabilityReport } from '../linearizability/check.ts';
+import { impossible, type Model } from '../linearizability/model.ts';
+import {
+  foundIn,
+  isOver,
+  judged,
+  judgedBySearch,
+  type RecipeForm,
+  type RecipeViolation,
+  type Span,
+  span,
+} from './recipe.ts';
 
 const queueForm: RecipeForm = {
   recipe: 'queue',
@@ -21,7 +33,12 @@ const queueForm: RecipeForm = {
     const operations = lines.map((fields) => queueOperation(fields, []));
     return {
       operations: operations.length,
-      judge: () => judged(foundIn(checkQueue(operations, drained), { items: operations, lines })),
+      judge: (budget) => {
+        if (!isPutAgain(operations))
+          return judged(foundIn(checkQueue(operations, drained), { items: operations, lines }));
+        const equal = operations.map((each) => ({ ...each, priority: 0 }));
+        return judgedBySearch(searchPriorityQueue(equal, drained, { ...budget, describe: queueWords }));
+      },
     };
   },
 };
@@ -41,13 +58,26 @@ const priorityQueueForm: RecipeForm = {
     }));
     return {
       operations: operations.length,
-      judge: () => {
-        const found = [...withoutOrder(checkQueue(operations, drained)), ...checkPriorities(operations)];
-        return judged(foundIn(found, { items: operations, lines }));
+      judge: (budget) => {
+        const found = isPutAgain(operations)
+          ? []
+          : [...withoutOrder(checkQueue(operations, drained)), ...checkPriorities(operations)];
+        if (found.length > 0) return judged(foundIn(found, { items: operations, lines }));
+        return judgedBySearch(searchPriorityQueue(operations, drained, budget));
       },
     };
   },
 };
+
+/** Then nobody can tell by a value who put it: it takes a search. */
+function isPutAgain(operations: readonly QueueOperation[]): boolean {
+  const put = operations.flatMap(({ kind, value }) => (kind === 'enqueue' ? [value] : []));
+  return new Set(put).size < put.length;
+}
+
+function queueWords({ kind, value }: QueueOperation): string {
+  return value === null ? `${kind}()` : `${kind}(${JSON.stringify(value)})`;
+}
 
 export const queueRecipes: readonly RecipeForm[] = [queueForm, priorityQueueForm];
 
@@ -70,54 +100,188 @@ type QueueRule = 'once' | 'no inventions' | 'nothing lost' | 'not empty' | typeo
 /**
  * A queue: what is taken was put, once; what was put first is taken first; nobody finds it empty while something is in it; with
  * `drained`, everything that was certainly put was taken. An operation without a return may or may not have happened.
+ *
+ * Exact for values that are put once (Henzinger, Sezgin, Vafeiadis: Aspect-oriented linearizability proofs, 2013). What was put and is never
+ * seen again must have been taken by dequeues whose answers nobody heard, one each. All that asks for it has one form: everything whose
+ * enqueue returned before x was gone by y. As these sets lie in each other, it is enough that each is no larger than the number of such
+ * dequeues that were called by y.
  */
 export function checkQueue(
   operations: readonly QueueOperation[],
   drained: boolean,
 ): RecipeViolation<QueueRule>[] {
+  const { violations, stays } = pairUp(operations);
+  const gone = new Unseen(operations, stays);
+  return [
+    ...violations,
+    ...firstInFirstOut(operations, stays, gone),
+    ...foundEmpty(operations, stays, gone),
+    ...(drained ? nothingLost(operations, gone) : []),
+  ];
+}
+
+/** A value that was put, and who took it as far as is known. */
+interface Stay {
+  readonly put: number;
+  readonly take: number | null;
+}
+
+function pairUp(operations: readonly QueueOperation[]): {
+  readonly violations: RecipeViolation<QueueRule>[];
+  readonly stays: readonly Stay[];
+} {
   const violations: RecipeViolation<QueueRule>[] = [];
   const put = new Map<string, number>();
   const taken = new Map<string, number>();
-  let lostDequeues = 0;
-  operations.forEach(({ kind, value, returnNs }, at) => {
-    if (kind === 'enqueue') {
-      if (value !== null) put.set(value, at);
-    } else if (value === null) {
-      if (returnNs === null) lostDequeues++;
-    } else if (taken.has(value)) {
-      const involved = [taken.get(value) as number, at];
-      violations.push({ rule: 'once', sentence: `${value} was taken twice`, involved });
-    } else {
-      taken.set(value, at);
-    }
+  operations.forEach(({ kind, value }, at) => {
+    if (value === null) return;
+    const before = taken.get(value);
+    if (kind === 'enqueue') put.set(value, at);
+    else if (before === undefined) taken.set(value, at);
+    else violations.push({ rule: 'once', sentence: `${value} was taken twice`, involved: [before, at] });
   });
-  const operationAt = (at: number): QueueOperation => operations[at] as QueueOperation;
   for (const [value, at] of taken) {
     const from = put.get(value);
-    if (from === undefined)
-      violations.push({
-        rule: 'no inventions',
-        sentence: `${value} was taken, but nobody put it`,
-        involved: [at],
-      });
-    else if (isOver(operationAt(at), operationAt(from))) {
-      violations.push({
-        rule: 'no inventions',
-        sentence: `${value} was taken before it was put`,
-        involved: [from, at],
-      });
+    const isEarly = from !== undefined && isOver(operations[at] as Span, operations[from] as Span);
+    if (from !== undefined && !isEarly) continue;
+    const sentence = `${value} was taken${isEarly ? ' before it was put' : ', but nobody put it'}`;
+    violations.push({ rule: 'no inventions', sentence, involved: isEarly ? [from, at] : [at] });
+  }
+  return { violations, stays: [...put].map(([value, at]) => ({ put: at, take: taken.get(value) ?? null })) };
+}
+
+/** Values that were certainly put, and that nobody is known to have taken; and the dequeues that may have. */
+class Unseen {
+  /** When their enqueues had returned, in order, with these. */
+  private readonly puts: readonly (readonly [number, number])[];
+  private readonly lostCalls: readonly number[];
+
+  constructor(operations: readonly QueueOperation[], stays: readonly Stay[]) {
+    this.puts = stays
+      .flatMap(({ put, take }): [number, number][] => {
+        const { returnNs } = operations[put] as QueueOperation;
+        return take === null && returnNs !== null ? [[returnNs, put]] : [];
+      })
+      .sort((a, b) => a[0] - b[0] || a[1] - b[1]);
+    this.lostCalls = operations
+      .filter(({ kind, value, returnNs }) => kind === 'dequeue' && value === null && returnNs === null)
+      .map(({ callNs }) => callNs)
+      .sort((a, b) => a - b);
+  }
+
+  /** The enqueue of one that can't have been gone by `byNs`, of those that had been put before `beforeNs`; null if all can. */
+  left(beforeNs: number, byNs: number): number | null {
+    const lost = countWhere(this.lostCalls, (callNs) => callNs <= byNs);
+    const left = this.puts[lost];
+    return left !== undefined && left[0] < beforeNs ? left[1] : null;
+  }
+}
+
+/** How many of a sorted list fit, which are the first ones. */
+function countWhere<Item>(sorted: readonly Item[], fits: (item: Item) => boolean): number {
+  let [low, high] = [0, sorted.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (fits(sorted[middle] as Item)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/** Going through what was taken in the order it was put: nobody may have been taken whole before somebody put whole before it. */
+function firstInFirstOut(
+  operations: readonly QueueOperation[],
+  stays: readonly Stay[],
+  gone: Unseen,
+): RecipeViolation<typeof orderRule>[] {
+  const pairs = stays.flatMap(({ put: from, take: at }) =>
+    at === null
+      ? []
+      : [{ from, at, put: operations[from] as QueueOperation, take: operations[at] as QueueOperation }],
+  );
+  const byPutReturn = pairs.filter(({ put: { returnNs } }) => returnNs !== null);
+  byPutReturn.sort((a, b) => (a.put.returnNs as number) - (b.put.returnNs as number) || a.from - b.from);
+  const byPutCall = [...pairs].sort((a, b) => a.put.callNs - b.put.callNs || a.from - b.from);
+  let next = 0;
+  let latest: (typeof pairs)[number] | null = null;
+  for (const later of byPutCall) {
+    for (; next < byPutReturn.length; next++) {
+      const earlier = byPutReturn[next] as (typeof pairs)[number];
+      if ((earlier.put.returnNs as number) >= later.put.callNs) break;
+      if (latest === null || earlier.take.callNs > latest.take.callNs) latest = earlier;
     }
+    const overtaken = latest !== null && isOver(later.take, latest.take) ? latest : null;
+    const skipped = gone.left(later.put.callNs, later.take.returnNs ?? Infinity);
+    const first = overtaken?.from ?? skipped;
+    if (first === null) continue;
+    const [one, other] = [operations[first]?.value, later.put.value];
+    const end = overtaken === null ? `nobody had taken ${one}` : `${other} was taken before it`;
+    const sentence = `${one} was put before ${other}, but ${overtaken === null ? `when ${other} was taken, ` : ''}${end}`;
+    const involved = [first, later.from, later.at, ...(overtaken === null ? [] : [overtaken.at])];
+    return [{ rule: orderRule, sentence, involved }];
   }
-  firstInFirstOut(operations, put, taken, violations);
-  violations.push(...foundEmpty(operations));
-  if (!drained) return violations;
-  const missing = [...put].filter(([value, at]) => !taken.has(value) && operationAt(at).returnNs !== null);
-  // Each dequeue without an answer may have taken one of them.
-  if (missing.length > lostDequeues) {
-    const [value, at] = missing[0] as [string, number];
-    violations.push({ rule: 'nothing lost', sentence: `${value} was put and never taken`, involved: [at] });
+  return [];
+}
+
+/**
+ * Nobody finds a queue empty unless there is a moment in the look at which nothing need be in it. Such moments begin where something may have
+ * been taken, and end where something has been put.
+ */
+function foundEmpty(
+  operations: readonly QueueOperation[],
+  stays: readonly Stay[],
+  gone: Unseen,
+): RecipeViolation<'not empty'>[] {
+  const sure = stays
+    .flatMap(({ put, take }) => {
+      const from = operations[put]?.returnNs ?? Infinity;
+      const until = take === null ? from : (operations[take] as QueueOperation).callNs;
+      return from < until ? [{ put, from, until }] : [];
+    })
+    .sort((a, b) => a.from - b.from || a.put - b.put);
+  const looks = operations
+    .flatMap(({ kind, value, callNs, returnNs }, at) =>
+      kind === 'dequeue' && value === null && returnNs !== null ? [{ at, callNs, returnNs }] : [],
+    )
+    .sort((a, b) => a.callNs - b.callNs || a.at - b.at);
+  const releases = operations
+    .flatMap(({ kind, callNs }) => (kind === 'dequeue' ? [callNs] : []))
+    .sort((a, b) => a - b);
+  // The moments are taken from the last to the first, so that each look knows the next one that is free.
+  const moments = [...releases, ...looks.map(({ callNs }) => callNs)].sort((a, b) => a - b);
+  const freeFrom = freeMoments(moments, sure, gone);
+  return looks.flatMap(({ at, callNs, returnNs }) => {
+    const free = freeFrom[countWhere(moments, (ns) => ns < callNs)] ?? Infinity;
+    if (free <= returnNs) return [];
+    const there = sure.filter(({ from, until }) => from < callNs && callNs < until);
+    const longest = there.reduce((a, b) => (b.until > a.until ? b : a), there[0] ?? { put: -1, until: 0 });
+    const held = longest.put >= 0 ? longest.put : (gone.left(callNs, callNs) as number);
+    const sentence = `somebody found the queue empty while ${operations[held]?.value} was in it`;
+    return [{ rule: 'not empty' as const, sentence, involved: [held, at] }];
+  });
+}
+
+/** For each of the moments the first from there on at which nothing need be in the queue. */
+function freeMoments(
+  moments: readonly number[],
+  sure: readonly { readonly from: number; readonly until: number }[],
+  gone: Unseen,
+): Float64Array {
+  const ends = sure.map(({ until }) => until).sort((a, b) => a - b);
+  const free = new Float64Array(moments.length + 1).fill(Infinity);
+  for (let at = moments.length - 1; at >= 0; at--) {
+    const ns = moments[at] as number;
+    const held = countWhere(sure, ({ from }) => from < ns) - countWhere(ends, (until) => until <= ns);
+    free[at] = held === 0 && gone.left(ns, ns) === null ? ns : (free[at + 1] as number);
   }
-  return violations;
+  return free;
+}
+
+function nothingLost(operations: readonly QueueOperation[], gone: Unseen): RecipeViolation<'nothing lost'>[] {
+  const left = gone.left(Infinity, Infinity);
+  if (left === null) return [];
+  const sentence = `${operations[left]?.value} was put and never taken`;
+  return [{ rule: 'nothing lost', sentence, involved: [left] }];
 }
 
 /** What holds for a queue that gives by other rules than who came first, too. */
@@ -130,89 +294,6 @@ function onlyOrder(operations: readonly QueueOperation[]): RecipeViolation<typeo
   return checkQueue(operations, false).flatMap(({ rule, ...found }) =>
     rule === orderRule ? [{ rule, ...found }] : [],
   );
-}
-
-/** Going through what was taken in the order it was put: nobody may have been taken whole before somebody put whole before it. */
-function firstInFirstOut(
-  operations: readonly QueueOperation[],
-  put: ReadonlyMap<string, number>,
-  taken: ReadonlyMap<string, number>,
-  violations: RecipeViolation<QueueRule>[],
-): void {
-  const pairs = [...taken].flatMap(([value, at]) => {
-    const from = put.get(value);
-    return from === undefined
-      ? []
-      : [
-          {
-            value,
-            put: operations[from] as QueueOperation,
-            take: operations[at] as QueueOperation,
-            from,
-            at,
-          },
-        ];
-  });
-  const byPutReturn = pairs.filter(({ put: { returnNs } }) => returnNs !== null);
-  byPutReturn.sort((a, b) => (a.put.returnNs as number) - (b.put.returnNs as number) || a.from - b.from);
-  const byPutCall = [...pairs].sort((a, b) => a.put.callNs - b.put.callNs || a.from - b.from);
-  let next = 0;
-  let latest: (typeof pairs)[number] | null = null;
-  for (const later of byPutCall) {
-    for (; next < byPutReturn.length; next++) {
-      const earlier = byPutReturn[next] as (typeof pairs)[number];
-      if ((earlier.put.returnNs as number) >= later.put.callNs) break;
-      if (latest === null || earlier.take.callNs > latest.take.callNs) latest = earlier;
-    }
-    if (latest === null || !isOver(later.take, latest.take)) continue;
-    const sentence = `${latest.value} was put before ${later.value}, but ${later.value} was taken before it`;
-    violations.push({
-      rule: orderRule,
-      sentence,
-      involved: [latest.from, later.from, later.at, latest.at],
-    });
-    return;
-  }
-}
-
-interface Stay {
-  readonly at: number;
-  readonly putNs: number;
-  /** It was there until then. */
-  readonly goneNs: number;
-}
-
-/** Nobody finds a queue empty while something is in it for the whole time of the look. A lost dequeue may have taken anything. */
-function foundEmpty(operations: readonly QueueOperation[]): RecipeViolation<'not empty'>[] {
-  const taken = new Map<string, number>();
-  let lostSinceNs = Infinity;
-  for (const { kind, value, callNs, returnNs } of operations) {
-    if (kind !== 'dequeue') continue;
-    if (value !== null) taken.set(value, Math.min(callNs, taken.get(value) ?? Infinity));
-    else if (returnNs === null) lostSinceNs = Math.min(lostSinceNs, callNs);
-  }
-  const stays = operations.flatMap(({ kind, value, returnNs }, at): Stay[] => {
-    if (kind !== 'enqueue' || value === null || returnNs === null) return [];
-    return [{ at, putNs: returnNs, goneNs: taken.get(value) ?? lostSinceNs }];
-  });
-  stays.sort((a, b) => a.putNs - b.putNs || a.at - b.at);
-  const looks = operations.flatMap(({ kind, value, callNs, returnNs }, at) =>
-    kind === 'dequeue' && value === null && returnNs !== null ? [{ at, callNs, returnNs }] : [],
-  );
-  looks.sort((a, b) => a.callNs - b.callNs || a.at - b.at);
-  let next = 0;
-  let longest: Stay | null = null;
-  const violations: RecipeViolation<'not empty'>[] = [];
-  for (const { at, callNs, returnNs } of looks) {
-    for (; next < stays.length && (stays[next] as Stay).putNs < callNs; next++) {
-      const stay = stays[next] as Stay;
-      if (longest === null || stay.goneNs > longest.goneNs) longest = stay;
-    }
-    if (longest === null || longest.goneNs <= returnNs) continue;
-    const sentence = `somebody found the queue empty while ${operations[longest.at]?.value} was in it`;
-    violations.push({ rule: 'not empty', sentence, involved: [longest.at, at] });
-  }
-  return violations;
 }
 
 export interface PriorityOperation extends QueueOperation {
@@ -232,18 +313,24 @@ export function checkPriorities(
 
 function oldestFirst(operations: readonly PriorityOperation[]): RecipeViolation<'first in, first out'>[] {
   const byPriority = new Map<number, number[]>();
+  // Nobody knows which of them took what was never seen again.
+  const lost = operations.flatMap(({ value, returnNs }, at) =>
+    value === null && returnNs === null ? [at] : [],
+  );
   operations.forEach(({ priority, value }, at) => {
     if (value === null) return;
     const known = byPriority.get(priority);
     if (known === undefined) byPriority.set(priority, [at]);
     else known.push(at);
   });
-  return [...byPriority.values()].flatMap((places) =>
-    onlyOrder(places.map((at) => operations[at] as PriorityOperation)).map((violation) => ({
-      ...violation,
-      involved: violation.involved.map((at) => places[at] as number),
-    })),
-  );
+  return [...byPriority.values()]
+    .map((places) => [...places, ...lost])
+    .flatMap((places) =>
+      onlyOrder(places.map((at) => operations[at] as PriorityOperation)).map((violation) => ({
+        ...violation,
+        involved: violation.involved.map((at) => places[at] as number),
+      })),
+    );
 }
 
 function mostUrgentFirst(operations: readonly PriorityOperation[]): RecipeViolation<'most urgent first'>[] {
@@ -271,3 +358,57 @@ function mostUrgentFirst(operations: readonly PriorityOperation[]): RecipeViolat
     return [{ rule: 'most urgent first', sentence, involved: [at, passedOver.at] }];
   });
 }
+
+/**
+ * The rules above know no order of all operations, and let some histories pass that have none. This looks for one: exact, but it may run out of
+ * steps.
+ */
+export function searchPriorityQueue(
+  operations: readonly PriorityOperation[],
+  drained: boolean,
+  options: CheckOptions,
+): LinearizabilityReport {
+  const all = operations.map((input, at): Operation<PriorityOperation, null> => ({
+    id: at + 1,
+    process: at + 1,
+    input,
+    callNs: input.callNs,
+    callSequence: 0,
+    returnNs: input.returnNs,
+    returnSequence: 1,
+    outcome: input.returnNs === null ? { status: 'unknown' } : { status: 'ok', output: null },
+  }));
+  const end = { kind: 'dequeue', value: null, priority: 0, callNs: Infinity, returnNs: Infinity } as const;
+  const last = {
+    id: 0,
+    process: 0,
+    input: end,
+    callNs: Infinity,
+    callSequence: 2,
+    returnNs: Infinity,
+    returnSequence: 3,
+  };
+  const history = drained ? [...all, { ...last, outcome: { status: 'ok', output: null } } as const] : all;
+  return judgeHistory(history, priorityQueueModel, options);
+}
+
+/** The state: what is in the queue, in the order in which it was put. */
+const priorityQueueModel: Model<readonly PriorityOperation[], PriorityOperation, null> = {
+  initial: [],
+  key: (held) => held.map(({ value, priority }) => JSON.stringify([value, priority])).join(),
+  step: (held, operation) => {
+    if (operation.kind === 'enqueue') return [...held, operation];
+    const [first, ...others] = held;
+    if (first === undefined)
+      return operation.value === null && operation.returnNs !== null ? held : impossible;
+    const next = others.reduce((a, b) => (b.priority < a.priority ? b : a), first);
+    // Nobody heard what a lost one took.
+    const isRight =
+      operation.value === next.value || (operation.value === null && operation.returnNs === null);
+    return isRight ? held.filter((each) => each !== next) : impossible;
+  },
+  describe: ({ kind, value, priority }) =>
+    value === null ? `${kind}()` : `${kind}(${JSON.stringify(value)}, priority ${priority})`,
+  describeState: (held) =>
+    held.length === 0 ? 'the queue is empty' : `${held.map(({ value }) => value).join(', ')} wait`,
+};

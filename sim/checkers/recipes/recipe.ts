@@ -7,6 +7,7 @@
 import type { Fields } from '../history/file_reading.ts';
 import type { Operation } from '../history/operation.ts';
 import type { LinearizabilityReport } from '../linearizability/check.ts';
+import type { Budget } from '../linearizability/model.ts';
 import type { HistoryCheck } from '../linearizability/report.ts';
 
 export interface JudgedForm {
@@ -29,7 +30,7 @@ interface FormViolation {
 
 export interface FormHistory {
   readonly operations: number;
-  readonly judge: (stepsMax: number) => JudgedForm;
+  readonly judge: (budget: Budget) => JudgedForm;
 }
 
 export interface RecipeForm {

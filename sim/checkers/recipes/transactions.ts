@@ -64,41 +64,46 @@ export interface CommittedTransaction {
 
 type TransactionRule = 'own revision' | 'nothing of later' | 'serializable';
 
+interface Change {
+  readonly revision: number;
+  /** Who made it, or saw it. */
+  readonly at: number;
+}
+
 /**
- * Serializability by revisions: between what a transaction read and its commit nobody changed it, it read nothing of later, and no two
- * wrote at one revision. One whose outcome is unknown is
- * left out: what others read of it carries a revision that nobody here owns.
+ * Serializability by revisions: between what a transaction read and its commit nobody changed it, it read nothing of later, and each revision is that
+ * of one transaction and its writes. One whose outcome is unknown is left out: what others read of it carries a revision that nobody here owns, and
+ * tells that the key was changed then.
  */
 export function checkTransactions(
   transactions: readonly CommittedTransaction[],
 ): RecipeViolation<TransactionRule>[] {
-  const writers = new Map<string, { revision: number; at: number }[]>();
-  transactions.forEach(({ revision, writes }, at) => {
-    for (const key of writes) {
-      const known = writers.get(key);
-      if (known === undefined) writers.set(key, [{ revision, at }]);
-      else known.push({ revision, at });
-    }
-  });
-  for (const list of writers.values()) list.sort((a, b) => a.revision - b.revision || a.at - b.at);
-  return [...sharedRevisions(transactions), ...staleReads(transactions, writers)];
-}
-
-function sharedRevisions(transactions: readonly CommittedTransaction[]): RecipeViolation<'own revision'>[] {
+  const changes = new Map<string, Change[]>();
+  const changed = (key: string, change: Change): void => {
+    const known = changes.get(key);
+    if (known === undefined) changes.set(key, [change]);
+    else known.push(change);
+  };
   const owners = new Map<number, number>();
-  return transactions.flatMap(({ revision, writes }, at) => {
-    if (writes.length === 0) return [];
-    const other = owners.get(revision);
-    owners.set(revision, at);
-    if (other === undefined) return [];
-    const sentence = `two transactions wrote and committed at revision ${revision}`;
-    return [{ rule: 'own revision', sentence, involved: [other, at] }];
-  });
+  const shared = transactions.flatMap(
+    ({ revision, writes, reads }, at): RecipeViolation<TransactionRule>[] => {
+      for (const key of writes) changed(key, { revision, at });
+      for (const { key, modRevision } of reads) changed(key, { revision: modRevision, at });
+      const other = owners.get(revision);
+      if (writes.length > 0) owners.set(revision, at);
+      if (writes.length === 0 || other === undefined) return [];
+      const sentence = `two transactions wrote and committed at revision ${revision}`;
+      return [{ rule: 'own revision', sentence, involved: [other, at] }];
+    },
+  );
+  for (const list of changes.values()) list.sort((a, b) => a.revision - b.revision || a.at - b.at);
+  return [...shared, ...staleReads(transactions, changes, owners)];
 }
 
 function staleReads(
   transactions: readonly CommittedTransaction[],
-  writers: ReadonlyMap<string, readonly { readonly revision: number; readonly at: number }[]>,
+  changes: ReadonlyMap<string, readonly Change[]>,
+  owners: ReadonlyMap<number, number>,
 ): RecipeViolation<TransactionRule>[] {
   return transactions.flatMap(({ revision, reads, writes }, at) =>
     reads.flatMap(({ key, modRevision }): RecipeViolation<TransactionRule>[] => {
@@ -108,10 +113,15 @@ function staleReads(
         const sentence = `a transaction read ${key} of revision ${modRevision}, and committed at ${revision}`;
         return [{ rule: 'nothing of later', sentence, involved: [at] }];
       }
-      const between = writers.get(key)?.find((each) => each.revision > modRevision && each.revision <= until);
-      if (between === undefined) return [];
-      const sentence = `a transaction read ${key} of revision ${modRevision} and committed at ${revision}, but another changed ${key} at ${between.revision}`;
-      return [{ rule: 'serializable', sentence, involved: [at, between.at] }];
+      const between = changes.get(key)?.find((each) => each.revision > modRevision && each.revision <= until);
+      if (between !== undefined) {
+        const sentence = `a transaction read ${key} of revision ${modRevision} and committed at ${revision}, but another changed ${key} at ${between.revision}`;
+        return [{ rule: 'serializable', sentence, involved: [at, between.at] }];
+      }
+      const owner = owners.get(modRevision);
+      if (owner === undefined || transactions[owner]?.writes.includes(key) === true) return [];
+      const sentence = `a transaction read ${key} of revision ${modRevision}, at which another wrote, but not ${key}`;
+      return [{ rule: 'own revision', sentence, involved: [at, owner] }];
     }),
   );
 }

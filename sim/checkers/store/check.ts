@@ -5,7 +5,8 @@
  * each read the one that it saw. What is left to check is that no two writes made the same one, that real time agrees with the order, and that a
  * replay gives the same answers. All of that is linear in the history. Only revisions that no answer names have to be searched for.
  */
-import { type EtcdHistory, grantedLease, type Pair, type WatchRecord } from '../history/etcd_history.ts';
+import { type EtcdHistory, grantedLease } from '../history/etcd_history.ts';
+import { type Budget, spentText } from '../linearizability/model.ts';
 import {
   countText,
   type HistoryCheck,
@@ -18,9 +19,11 @@ import { type Changes, changesOf } from './changes.ts';
 import { Role } from './columns.ts';
 import { checkWithoutRevision, Compactions } from './errors_and_compactions.ts';
 import { type Finding, StoreExplainer, type StoreViolation, SubHistory } from './explain.ts';
+import { checkLeases } from './lease_order.ts';
 import { comparePastReads, PackedHistory, type PastRead } from './packed_history.ts';
 import { StoreSearch, type StoreSearchResult } from './search.ts';
 import { Slots } from './slots.ts';
+import { Watched } from './watched.ts';
 
 export const storeGuarantee = {
   name: 'linearizability of the store',
@@ -28,9 +31,8 @@ export const storeGuarantee = {
     'All answers are those of one order of all operations on all keys, in which revisions count the changes and nothing moves before its call or behind its answer (etcd: KV API guarantees, strict serializability).',
 } as const;
 
-export interface StoreOptions {
-  /** Attempts to fill revisions that nobody said they made; then the answer is "unknown", which is not a pass. */
-  readonly stepsMax: number;
+/** Steps are attempts to fill revisions that nobody said they made. */
+export interface StoreOptions extends Budget {
   /** How sentences tell times; milliseconds unless told. */
   readonly time?: TimeText;
   /** Revision of the empty store that the history begins with; etcd's is 1. */
@@ -60,14 +62,14 @@ export function checkStore(history: EtcdHistory, options: StoreOptions): StoreRe
 export function checkPacked(
   plan: PackedHistory,
   history: Observed,
-  { stepsMax, time = milliseconds, initialRevision = 1 }: StoreOptions,
+  { time = milliseconds, initialRevision = 1, ...budget }: StoreOptions,
 ): StoreReport {
   const explainer = new StoreExplainer(plan, initialRevision, time);
   const { verdict, detail, steps, finding, makers } = judge(
     plan,
     history,
     explainer,
-    stepsMax,
+    budget,
     initialRevision,
   );
   const violation = finding === null ? null : explained(plan, history, explainer, finding, initialRevision);
@@ -97,7 +99,7 @@ function judge(
   plan: PackedHistory,
   history: Observed,
   explainer: StoreExplainer,
-  stepsMax: number,
+  budget: Budget,
   initialRevision: number,
 ): Judged {
   plan.finish(history.watches);
@@ -108,7 +110,8 @@ function judge(
   const undecided = (verdict: 'unknown' | 'inapplicable', detail: string, steps = 0): Judged => {
     return { verdict, detail, steps, finding: null, makers: null };
   };
-  if (plan.withoutRevision >= 0) return undecided('inapplicable', 'an answer carries no revision');
+  if (plan.withoutRevision >= 0)
+    return undecided('inapplicable', 'an answer carries no revision, or one that is too large');
   const missing = plan.lastRevision - initialRevision - plan.writes - plan.open.length;
   if (missing > 0) return violation(explainer.tooFew(missing));
   const slots = new Slots(plan, initialRevision);
@@ -118,13 +121,13 @@ function judge(
   if (ahead !== undefined) return violation(explainer.readAhead(ahead.by));
   for (const i of plan.unnumbered) optionalGrant(plan, slots, i);
   const compactions = new Compactions(plan, slots);
-  const { found, order } = searchWith(plan, slots, compactions, history, stepsMax);
+  const { found, order } = searchWith(plan, slots, compactions, history, budget);
   if (found === null) return undecided('unknown', 'too many operations without an answer');
   const { steps } = found;
   if (found.verdict === 'violation') return violation(explainer.clash(slots, order, found), steps);
-  if (found.verdict === 'unknown')
-    return undecided('unknown', `undecided within ${countText(stepsMax)} steps`, steps);
-  const outOfTime = checkWithoutRevision(plan, slots, compactions, plan.past);
+  if (found.verdict === 'unknown') return undecided('unknown', spentText(budget), steps);
+  const outOfTime =
+    checkWithoutRevision(plan, slots, compactions, plan.past) ?? checkLeases(plan, slots, found.makers);
   if (outOfTime !== null) return violation(explainer.outOfTime(outOfTime), steps);
   return { verdict: 'linearizable', detail: '', steps, finding: null, makers: found.makers };
 }
@@ -143,7 +146,7 @@ function explained(
     plan,
     (packed) => {
       const words = new StoreExplainer(packed, initialRevision, milliseconds);
-      const { verdict } = judge(packed, history, words, explainingStepsMax, initialRevision);
+      const { verdict } = judge(packed, history, words, { stepsMax: explainingStepsMax }, initialRevision);
       return verdict === 'inapplicable' ? 'unknown' : verdict;
     },
     finding.culprit,
@@ -167,41 +170,23 @@ function searchWith(
   slots: Slots,
   compactions: Compactions,
   history: Observed,
-  stepsMax: number,
+  budget: Budget,
 ): Searched {
-  const search = (past: readonly PastRead[]): Searched => {
-    const isOpen = slots.open.length > 0;
-    const order = isOpen ? orderCandidates(plan, slots, history, past) : null;
-    if (isOpen && order === null) return { found: null, order };
-    return { found: new StoreSearch(plan, slots, order, compactions, past).run(stepsMax), order };
+  const [firstOpen] = slots.open;
+  const search = (watched: Watched | null): Searched => {
+    const past = watched === null ? plan.past : [...plan.past, ...watched.reads()].sort(comparePastReads);
+    const order = firstOpen === undefined ? null : orderCandidates(plan, slots, history, past);
+    if (firstOpen !== undefined && order === null) return { found: null, order };
+    return { found: new StoreSearch(plan, slots, order, compactions, past, watched).run(budget), order };
   };
-  const watched = slots.open.length === 0 ? [] : watchReads(history.watches, slots);
-  if (watched.length === 0) return search(plan.past);
-  const withAll = search([...plan.past, ...watched].sort(comparePastReads));
-  return withAll.found?.verdict === 'linearizable' ? withAll : search(plan.past);
-}
-
-/**
- * What watchers heard beyond the changes themselves: the pair before a change, and how often the key had been written. Only where
- * an open slot may have to do with it. An event without the pair before says nothing, for that may have been compacted.
- */
-function watchReads(watches: readonly WatchRecord[], slots: Slots): PastRead[] {
-  const found: PastRead[] = [];
-  const add = (at: number, pair: Pair): void => {
-    const oldest = Math.min(pair.create_revision ?? 0, pair.mod_revision ?? 0);
-    if (!slots.openBetween(oldest - slots.initial, at - slots.initial)) return;
-    found.push({ by: -1, revision: at, request: { key: pair.key }, response: { kvs: [pair] } });
-  };
-  for (const { responses } of watches) {
-    for (const { response } of responses) {
-      for (const { type, kv, prev_kv } of response.events ?? []) {
-        if (prev_kv) add(kv.mod_revision - 1, prev_kv);
-        const isKnown = kv.create_revision !== undefined || kv.version !== undefined;
-        if (type === 'PUT' && isKnown) add(kv.mod_revision, kv);
-      }
-    }
-  }
-  return found;
+  if (firstOpen === undefined || history.watches.length === 0) return search(null);
+  const withAll = search(new Watched(history.watches, plan.table, firstOpen + slots.initial));
+  if (withAll.found?.verdict === 'linearizable') return withAll;
+  const without = search(null);
+  // An order that fits the watchers may be among those that were not tried: no watch is to be held against another one.
+  return withAll.found?.verdict !== 'violation' && without.found?.verdict === 'linearizable'
+    ? withAll
+    : without;
 }
 
 /** A read of a revision that was not there yet: a write's own is not there for its reads. */
@@ -210,18 +195,15 @@ function isAhead({ columns }: PackedHistory, { by, revision }: PastRead): boolea
   return revision > (columns.revision[by] as number) - own;
 }
 
-/** A grant without an answer may have made its lease: from the first moment that real time allows. */
+/** A grant that names no revision, or has no answer, may have made its lease from the first moment on that real time allows. */
 function optionalGrant(plan: PackedHistory, slots: Slots, i: number): void {
   const { leases, columns } = plan;
   const operation = plan.at(i);
-  if (
-    columns.role[i] !== Role.unnumbered ||
-    operation.input.kind !== 'lease_grant' ||
-    operation.outcome.status !== 'unknown'
-  )
-    return;
+  const { input, outcome } = operation;
+  if (columns.role[i] !== Role.unnumbered || input.kind !== 'lease_grant') return;
+  if (outcome.status === 'ok' && outcome.output.kind === 'error') return;
   const lease = grantedLease(operation);
-  if (lease !== null) leases.granted(leases.intern(lease), slots.initial + slots.lowestSlot(i) - 1);
+  if (lease !== null) leases.maybeGranted(leases.intern(lease), slots.initial + slots.lowestBucket(i));
 }
 
 function checkOf(

@@ -116,13 +116,6 @@ export function expiryOf(operation: EtcdOperation, number: number): EtcdOperatio
   };
 }
 
-export function isSerializable(input: EtcdRequest): boolean {
-  if (input.kind === 'range') return input.range.serializable === true;
-  if (input.kind !== 'txn') return false;
-  const all = [...input.txn.success, ...input.txn.failure];
-  return all.length > 0 && all.every(isSerializable);
-}
-
 /** Whether an answer says that the request changed the store. */
 export function hasWritten(input: EtcdRequest, output: EtcdResponse): boolean {
   if (input.kind === 'put') return true;

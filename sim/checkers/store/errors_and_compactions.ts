@@ -1,15 +1,8 @@
 /**
  * Errors and compactions carry no revision in their answers, so that only real time can place them: each has to fit between an operation
- * that must come before it and its own return. "Compacted" needs a compaction that can have been done by then; "lease not found" a moment
- * without the lease.
+ * that must come before it and its own return. "Compacted" needs a compaction that can have been done by then. Leases: lease_order.ts.
  */
-import {
-  type EtcdOperation,
-  type EtcdRequest,
-  grantedLease,
-  type LeaseId,
-  noLease,
-} from '../history/etcd_history.ts';
+import type { EtcdOperation, EtcdRequest } from '../history/etcd_history.ts';
 import { Role } from './columns.ts';
 import type { PackedHistory, PastRead } from './packed_history.ts';
 import { calledLater, returnedBefore, type Slots } from './slots.ts';
@@ -141,14 +134,12 @@ class RealTimeCheck {
     const { plan } = this;
     this.chain();
     if (this.clash === null) this.possible();
-    for (const i of plan.open) if (plan.columns.role[i] === Role.revoke) this.revoked(i);
     for (const i of plan.unnumbered) {
       if (this.clash !== null) break;
       const { input, outcome } = this.operation(i);
       if (outcome.status !== 'ok' || outcome.output.kind !== 'error') continue;
       if (outcome.output.error === 'futureRevision') this.future(i, input);
       else if (outcome.output.error === 'compacted') this.compacted(i, input);
-      else this.lease(i, input, outcome.output.error);
     }
     return this.clash;
   }
@@ -221,6 +212,7 @@ class RealTimeCheck {
 
   /** "Compacted" was answered: a compaction above the revision read, or at least at the one to compact, came before. */
   private compacted(i: number, input: EtcdRequest): void {
+    if (isBelowZero(input)) return;
     const above = input.kind === 'compact' ? input.compact.revision - 1 : oldestRead(input);
     if (above === null) return;
     const operation = this.operation(i);
@@ -259,87 +251,23 @@ class RealTimeCheck {
     const write = this.slots.owner[slot] as number;
     return write >= 0 && returnedBefore(this.operation(write), this.operation(i));
   }
-
-  private lives: Map<LeaseId, { readonly grants: number[]; readonly ends: number[] }> | null = null;
-
-  /** What made the lease and what ended it, or may have. */
-  private lifeOf(lease: LeaseId): { readonly grants: readonly number[]; readonly ends: readonly number[] } {
-    this.lives ??= this.findLives();
-    return this.lives.get(lease) ?? { grants: [], ends: [] };
-  }
-
-  private findLives(): Map<LeaseId, { readonly grants: number[]; readonly ends: number[] }> {
-    const lives = new Map<LeaseId, { readonly grants: number[]; readonly ends: number[] }>();
-    for (let i = 0; i < this.plan.count; i++) {
-      if (this.plan.isPlain(i)) continue;
-      const operation = this.operation(i);
-      const { input, outcome } = operation;
-      if (outcome.status === 'fail' || (outcome.status === 'ok' && outcome.output.kind === 'error')) continue;
-      const lease = input.kind === 'lease_revoke' ? input.lease_revoke.ID : grantedLease(operation);
-      if (lease === null) continue;
-      const life = lives.get(lease) ?? { grants: [], ends: [] };
-      lives.set(lease, life);
-      if (input.kind === 'lease_revoke') life.ends.push(i);
-      else life.grants.push(i);
-    }
-    return lives;
-  }
-
-  /** Whether a grant was certainly done when another operation began: it had returned, or somebody at a later revision had. */
-  private isAhead(grant: number, i: number): boolean {
-    if (returnedBefore(this.operation(grant), this.operation(i))) return true;
-    const { role, revision } = this.plan.columns;
-    const next = (revision[grant] as number) - this.slots.initial + 1;
-    if (role[grant] !== Role.grant || next > this.slots.count) return false;
-    return !this.slots.fits(i, next) || this.writtenBefore(next, i);
-  }
-
-  /** Whether a grant's revision was made by somebody who began when an operation had returned. */
-  private isBehind(grant: number, operation: EtcdOperation): boolean {
-    const { role, revision } = this.plan.columns;
-    if (role[grant] !== Role.grant) return false;
-    const latest = this.slots.latestCall((revision[grant] as number) - this.slots.initial);
-    return latest >= 0 && returnedBefore(operation, this.operation(latest));
-  }
-
-  /** A lease that was ended had been granted: revisions do not tell, for a grant makes none. */
-  private revoked(i: number): void {
-    const operation = this.operation(i);
-    const { input } = operation;
-    if (input.kind !== 'lease_revoke') return;
-    const { grants } = this.lifeOf(input.lease_revoke.ID);
-    if (grants.some((other) => !returnedBefore(operation, this.operation(other)))) return;
-    this.fail(i, grants, `nobody had granted lease ${input.lease_revoke.ID} until then`);
-  }
-
-  /** "Lease not found": there is a moment without it. "Lease exists": there is one with it. Decided by real time. */
-  private lease(i: number, input: EtcdRequest, error: 'leaseNotFound' | 'leaseExists'): void {
-    const named = leasesOf(input);
-    if (named.length !== 1) return;
-    const operation = this.operation(i);
-    const { grants, ends } = this.lifeOf(named[0] as LeaseId);
-    const granted =
-      grants.find((other) => {
-        const isLate = returnedBefore(operation, this.operation(other)) || this.isBehind(other, operation);
-        return error === 'leaseExists' ? !isLate : this.isAhead(other, i);
-      }) ?? -1;
-    // An end of an earlier life does not count.
-    const ended = ends.some((other) => {
-      const each = this.operation(other);
-      const isAfter = granted < 0 || !returnedBefore(each, this.operation(granted));
-      return other !== i && isAfter && !returnedBefore(operation, each);
-    });
-    if (error === 'leaseExists' && granted === -1)
-      this.fail(i, [], `nobody had granted lease ${named[0]} until then`);
-    if (error === 'leaseNotFound' && granted !== -1 && !ended) {
-      this.fail(i, [granted], `lease ${named[0]} had been granted before, and nothing ended it until then`);
-    }
-  }
 }
 
 function revisionsRead(input: EtcdRequest): number[] {
   if (input.kind === 'range') return (input.range.revision ?? 0) > 0 ? [input.range.revision as number] : [];
   return input.kind === 'txn' ? [...input.txn.success, ...input.txn.failure].flatMap(revisionsRead) : [];
+}
+
+/**
+ * Whether it names a revision below 0. Such ones count as compacted from the beginning; only a range that stands by itself takes them for now
+ * (etcd: checkRequestRange).
+ */
+function isBelowZero(input: EtcdRequest): boolean {
+  if (input.kind === 'compact') return input.compact.revision < 0;
+  if (input.kind !== 'txn') return false;
+  return [...input.txn.success, ...input.txn.failure].some((each) =>
+    each.kind === 'range' ? (each.range.revision ?? 0) < 0 : isBelowZero(each),
+  );
 }
 
 function oldestRead(input: EtcdRequest): number | null {
@@ -350,21 +278,4 @@ function oldestRead(input: EtcdRequest): number | null {
 function newestRead(input: EtcdRequest): number | null {
   const revisions = revisionsRead(input);
   return revisions.length === 0 ? null : revisions.reduce((a, b) => Math.max(a, b));
-}
-
-function leasesOf(input: EtcdRequest): LeaseId[] {
-  switch (input.kind) {
-    case 'put':
-      return input.put.lease ? [input.put.lease] : [];
-    case 'txn':
-      return [...input.txn.success, ...input.txn.failure].flatMap(leasesOf);
-    case 'lease_grant':
-      return [input.lease_grant.ID ?? noLease];
-    case 'lease_revoke':
-      return [input.lease_revoke.ID];
-    case 'lease_keep_alive':
-      return [input.lease_keep_alive.ID];
-    default:
-      return [];
-  }
 }

@@ -68,11 +68,15 @@ export class KeyTable {
   }
 }
 
-/** Numbers for leases, and from when on each of them may be used. */
+/**
+ * Numbers for leases, and when they were granted: one may be granted again after its end. A grant makes no revision: it comes behind the one
+ * that its answer names.
+ */
 export class LeaseTable {
   readonly leases: LeaseId[] = [];
-  /** A lease may be attached to keys written at revisions above this. Infinity: nobody granted it. */
-  readonly grantedAt: number[] = [];
+  /** Per lease the revisions at which it was granted; and those from which on it may have been, at any later one. */
+  private readonly grants: number[][] = [];
+  private readonly maybe: number[][] = [];
   private readonly ids = new Map<LeaseId, number>();
 
   get size(): number {
@@ -85,7 +89,8 @@ export class LeaseTable {
       id = this.leases.length;
       this.ids.set(lease, id);
       this.leases.push(lease);
-      this.grantedAt.push(Infinity);
+      this.grants.push([]);
+      this.maybe.push([]);
     }
     return id;
   }
@@ -96,6 +101,26 @@ export class LeaseTable {
   }
 
   granted(lease: number, revision: number): void {
-    if (revision < (this.grantedAt[lease] as number)) this.grantedAt[lease] = revision;
+    this.grants[lease]?.push(revision);
   }
+
+  maybeGranted(lease: number, fromRevision: number): void {
+    this.maybe[lease]?.push(fromRevision);
+  }
+
+  /** How often it was granted before a revision was made. */
+  surelyGranted(lease: number, revision: number): number {
+    return countBelow(this.grants[lease] ?? [], revision);
+  }
+
+  /** How often it was or may have been. */
+  possiblyGranted(lease: number, revision: number): number {
+    return this.surelyGranted(lease, revision) + countBelow(this.maybe[lease] ?? [], revision);
+  }
+}
+
+function countBelow(revisions: readonly number[], limit: number): number {
+  let count = 0;
+  for (const revision of revisions) if (revision < limit) count++;
+  return count;
 }

@@ -6,6 +6,7 @@ import type { RangeRequest, RequestOp } from '../../../core/api/kv.ts';
 import type { ByteString } from '../../../core/base/bytes.ts';
 import {
   type EtcdHistory,
+  isLocalRead,
   type EtcdOperation,
   type EtcdRequest,
   type EtcdResponse,
@@ -21,7 +22,6 @@ import {
   Columns,
   expiryOf,
   hasWritten,
-  isSerializable,
   mayWrite,
   Plain,
   plainOperation,
@@ -183,7 +183,8 @@ export class PackedHistory {
     if (kind === 'lease_grant') {
       const lease = grantedLease(this.at(i));
       if (lease !== null && output.kind !== 'error') {
-        this.leases.granted(this.leases.intern(lease), revisionOf(output) ?? 0);
+        const revision = revisionOf(output);
+        if (revision !== undefined) this.leases.granted(this.leases.intern(lease), revision);
       }
     }
     if (output.kind === 'error' || kind === 'compact' || kind === 'lease_keep_alive') {
@@ -196,8 +197,10 @@ export class PackedHistory {
     }
     const revision = revisionOf(output);
     if (revision === undefined || revision > revisionMax) {
-      if (kind === 'lease_grant' && revision === undefined) this.columns.role[i] = Role.none;
-      else this.withoutRevision = i;
+      if (kind === 'lease_grant' && revision === undefined) {
+        this.columns.role[i] = Role.unnumbered;
+        this.unnumbered.push(i);
+      } else this.withoutRevision = i;
       return;
     }
     this.columns.revision[i] = revision;
@@ -212,7 +215,7 @@ export class PackedHistory {
     if (input.kind === 'lease_revoke') return Role.revoke;
     if (input.kind === 'lease_grant') return Role.grant;
     if (hasWritten(input, output)) return Role.write;
-    return isSerializable(input) ? Role.stale : Role.observe;
+    return isLocalRead(input) ? Role.stale : Role.observe;
   }
 
   private unanswered(i: number, input: EtcdRequest): void {

@@ -72,6 +72,7 @@ export class Reads {
     const id = known >= 0 ? known : this.table.find(request.key);
     const exists = id >= 0 && this.store.mod[id] !== 0;
     const { kvs, count } = response;
+    if (response.more === true) return this.wrongMore(1, true);
     const shown = exists && request.count_only !== true ? 1 : 0;
     const pair = kvs[0];
     if (kvs.length !== shown || (count !== undefined && count !== (exists ? 1 : 0))) {
@@ -84,7 +85,13 @@ export class Reads {
     return pair === undefined || this.pair(pair, id, request.keys_only === true);
   }
 
-  private rangeOfMany(request: RangeRequest, { kvs, count }: RangeAnswer): boolean {
+  /** `shown`: all that a limit may have cut. */
+  private wrongMore(shown: number, more: boolean): false {
+    const text = `at revision ${this.revision} ${keys(shown)} to show, and it says that there ${more ? 'are' : 'are no'} more`;
+    return this.fail(-1, 0, text);
+  }
+
+  private rangeOfMany(request: RangeRequest, { kvs, count, more }: RangeAnswer): boolean {
     const { table, store } = this;
     const order = table.inOrder();
     const end = table.upperBound(request.range_end as ByteString);
@@ -127,11 +134,12 @@ export class Reads {
         sureFrom,
         `${keys(found)} in it at revision ${this.revision}, and it counts ${count}`,
       );
-    return true;
+    const isCut = limit > 0 && found > limit;
+    return more === undefined || more === isCut || this.wrongMore(found, more);
   }
 
   /** A range that sorts or filters: which keys it shows rests on all that is in it. */
-  private sortedRange(request: RangeRequest, { kvs, count }: RangeAnswer): boolean {
+  private sortedRange(request: RangeRequest, { kvs, count, more }: RangeAnswer): boolean {
     const { table, store } = this;
     const wanted = wantedKeys(request, table, store);
     const limit = request.limit ?? 0;
@@ -153,6 +161,8 @@ export class Reads {
       return this.fail(-1, 0, `${state}, of which it shows ${shown}, and it answers with ${kvs.length}`);
     if (count !== undefined && count !== existing)
       return this.fail(-1, 0, `${state}, and it counts ${count}`);
+    const isCut = shown > 0 && wanted.length > shown;
+    if (more !== undefined && more !== isCut) return this.wrongMore(wanted.length, more);
     return kvs.every((pair) => this.pair(pair, table.find(pair.key), request.keys_only === true));
   }
 

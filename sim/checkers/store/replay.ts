@@ -203,12 +203,13 @@ export class Replay {
   }
 
   isAlive(lease: number): boolean {
-    return this.store.revoked[lease] === 0 && (this.leases.grantedAt[lease] as number) < this.revision;
+    return this.leases.possiblyGranted(lease, this.revision) > (this.store.ended[lease] as number);
   }
 
   private leaseState(lease: number): string {
-    if (this.store.revoked[lease] === 1) return 'had been revoked';
-    return this.leases.grantedAt[lease] === Infinity ? 'was granted by nobody' : 'was not granted yet';
+    if ((this.store.ended[lease] as number) > 0) return 'had been revoked';
+    const isGranted = this.leases.possiblyGranted(lease, Infinity) > 0;
+    return isGranted ? 'was not granted yet' : 'was granted by nobody';
   }
 
   private deleteRange(request: DeleteRangeRequest, answer: DeleteRangeAnswer | null): boolean {
@@ -237,10 +238,12 @@ export class Replay {
   }
 
   private revoke(lease: number): boolean {
-    const { store } = this;
+    const { store, leases } = this;
     if (lease < 0 || !this.isAlive(lease)) return false;
     for (const key of this.keysOf(lease)) store.remove(key, this.revision, this.sure);
-    store.revoke(lease);
+    // Ends that nobody knows of came before it. Without keys it made no revision: then it may stand before the last grants.
+    const before = leases.surelyGranted(lease, this.changed ? this.revision : this.revision - 1);
+    store.end(lease, Math.max((store.ended[lease] as number) + 1, before));
     return true;
   }
 
@@ -324,9 +327,13 @@ export class Replay {
       return holdsFor(compare, id, this.store, this.leases);
     }
     let all = true;
+    let isEmpty = true;
     this.table.visit(compare.key, compare.range_end, (id) => {
-      if (this.store.mod[id] !== 0) all &&= holdsFor(compare, id, this.store, this.leases);
+      if (this.store.mod[id] === 0) return;
+      isEmpty = false;
+      all &&= holdsFor(compare, id, this.store, this.leases);
     });
-    return all;
+    // A range without keys is compared as one key that is absent (etcd: applyCompare).
+    return isEmpty ? holdsFor(compare, -1, this.store, this.leases) : all;
   }
 }

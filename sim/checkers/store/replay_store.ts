@@ -14,12 +14,12 @@ export class ReplayStore {
   readonly lease: Int32Array;
   /** Revision of the last change of a key that certainly happened. */
   readonly lastSure: Int32Array;
-  /** 1 once the lease was revoked. */
-  readonly revoked: Uint8Array;
+  /** Per lease how many of its lives are over: it may be granted again. */
+  readonly ended: Int32Array;
   private readonly leaseHead: Int32Array;
   private readonly leaseNext: Int32Array;
   private readonly leasePrevious: Int32Array;
-  /** Rows of six numbers (key, mod, create, version, lease, lastSure), or (complement of a lease, ...). */
+  /** Rows of six numbers (key, mod, create, version, lease, lastSure), or (complement of a lease, ended, ...). */
   private log = new Int32Array(0);
   private logValues: ByteString[] = [];
   private logRows = 0;
@@ -32,7 +32,7 @@ export class ReplayStore {
     this.version = new Int32Array(keys);
     this.lease = new Int32Array(keys).fill(-1);
     this.lastSure = new Int32Array(keys);
-    this.revoked = new Uint8Array(leases);
+    this.ended = new Int32Array(leases);
     this.leaseHead = new Int32Array(leases).fill(-1);
     this.leaseNext = new Int32Array(keys).fill(-1);
     this.leasePrevious = new Int32Array(keys).fill(-1);
@@ -77,9 +77,10 @@ export class ReplayStore {
     return this.leaseNext[key] as number;
   }
 
-  revoke(lease: number): void {
-    if (this.logging) this.rememberRevoke(lease);
-    this.revoked[lease] = 1;
+  /** So many of its lives are over now. */
+  end(lease: number, lives: number): void {
+    if (this.logging) this.rememberEnd(lease);
+    this.ended[lease] = lives;
   }
 
   // --- undoing
@@ -96,6 +97,13 @@ export class ReplayStore {
     return this.logRows;
   }
 
+  /** In the order of their changes. */
+  keysChangedSince(mark: number): number[] {
+    const keys: number[] = [];
+    for (let row = mark; row < this.logRows; row++) keys.push(this.log[row * 6] as number);
+    return keys.filter((key) => key >= 0);
+  }
+
   rollBack(mark: number): void {
     const { log } = this;
     while (this.logRows > mark) {
@@ -103,7 +111,7 @@ export class ReplayStore {
       const base = row * 6;
       const key = log[base] as number;
       if (key < 0) {
-        this.revoked[~key] = 0;
+        this.ended[~key] = log[base + 1] as number;
         continue;
       }
       this.mod[key] = log[base + 1] as number;
@@ -128,9 +136,10 @@ export class ReplayStore {
     this.logValues[this.logRows - 1] = this.value[key] as ByteString;
   }
 
-  private rememberRevoke(lease: number): void {
+  private rememberEnd(lease: number): void {
     const base = this.append();
     this.log[base] = ~lease;
+    this.log[base + 1] = this.ended[lease] as number;
     this.logValues[this.logRows - 1] = emptyByteString;
   }
 

@@ -10,6 +10,7 @@
  */
 import { type ByteString, toText } from '../../../core/base/bytes.ts';
 import { type EtcdRequest, isBlindPut } from '../history/etcd_history.ts';
+import { type Budget, Meter } from '../linearizability/model.ts';
 import type { CandidateOrder } from './candidate_order.ts';
 import { Plain, Role } from './columns.ts';
 import type { Compactions } from './errors_and_compactions.ts';
@@ -18,6 +19,7 @@ import type { Clash } from './reads.ts';
 import { Replay } from './replay.ts';
 import { ReplayStore } from './replay_store.ts';
 import type { Slots } from './slots.ts';
+import type { Watched } from './watched.ts';
 
 interface StoreClash {
   /** The operation whose answer can't be; -1 if a slot can't be filled, or a watcher told it. */
@@ -54,6 +56,7 @@ export class StoreSearch {
   private readonly replay: Replay;
   private readonly answers: Answers;
   private readonly compactions: Compactions;
+  private readonly watched: Watched | null;
   private readonly makers: Int32Array;
   private steps = 0;
   private clash: StoreClash | null = null;
@@ -86,6 +89,7 @@ export class StoreSearch {
     order: CandidateOrder | null,
     compactions: Compactions,
     past: readonly PastRead[],
+    watched: Watched | null,
   ) {
     const candidates = order === null ? null : order.candidates;
     this.plan = plan;
@@ -96,6 +100,7 @@ export class StoreSearch {
     this.replay = new Replay(this.store, plan.table, plan.leases);
     this.answers = new Answers(plan, slots, this.replay, past);
     this.compactions = compactions;
+    this.watched = watched;
     this.makers = slots.owner.slice();
     const open = slots.open.length;
     this.lists = Array.from({ length: open }, () => null);
@@ -119,7 +124,8 @@ export class StoreSearch {
     this.fills = new Int32Array(operations).fill(-1);
   }
 
-  run(stepsMax: number): StoreSearchResult {
+  run(budget: Budget): StoreSearchResult {
+    const meter = new Meter(budget);
     let openAt = 0;
     const { slots } = this;
     if (this.candidates !== null) this.store.keepLog(slots.count + 1);
@@ -135,16 +141,17 @@ export class StoreSearch {
         this.marks[openAt] = this.store.mark();
         blame = this.fill(openAt++);
       } else if (s > 0) {
-        blame = this.blameOf(this.answers.apply(s));
+        const mark = this.store.mark();
+        blame = this.blameOf(this.answers.apply(s) ?? this.unheard(s, mark));
       }
       blame ??= this.observe(s);
       while (blame !== null) {
-        if (this.steps > stepsMax) return this.result('unknown');
+        if (meter.isSpent(this.steps, 0)) return this.result('unknown');
         const back = blame.latest();
         if (back < 0) return this.result('violation');
+        this.store.rollBack(this.marks[back] as number);
         this.leave(back, blame);
         for (let later = openAt - 1; later >= back; later--) this.unfill(later);
-        this.store.rollBack(this.marks[back] as number);
         openAt = back + 1;
         s = slots.open[back] as number;
         this.answers.goBack(s);
@@ -154,7 +161,17 @@ export class StoreSearch {
     return this.result('linearizable');
   }
 
-  /** What fills an open slot led to a contradiction: takes over whose fault that was, but for the slot itself. */
+  /** Which keys an answered delete of a range removed rests on the open slots before it. */
+  private unheard(slot: number, mark: number): WrongAnswer | null {
+    const { watched, plan, slots, store } = this;
+    if (watched === null || plan.isPlain(slots.owner[slot] as number)) return null;
+    // Puts are the same in every order: if a watcher missed them, that is for the checks of watches to say.
+    const hasDeleted = store.keysChangedSince(mark).some((key) => store.mod[key] === 0);
+    if (!hasDeleted || watched.agree(slot + slots.initial, store, mark)) return null;
+    return { ...about('a watcher heard of other changes'), operation: -1, slot };
+  }
+
+  /** What fills an open slot led to a contradiction: takes over whose fault that was, but for the slot itself. The store is as before the slot. */
   private leave(index: number, blame: Blame): void {
     const { plan, slots, candidates } = this;
     const operation = this.makers[slots.open[index] as number] as number;
@@ -242,14 +259,16 @@ export class StoreSearch {
     const runs = isPlain
       ? replay.runOpen(plan.columns, operation, revision)
       : replay.run(plan.at(operation).input, null, revision, false, -1) && replay.changed;
-    if (runs && (isPlain || this.couldReadPast(operation, slot))) {
+    const isHeard = runs && (this.watched?.agree(revision, store, this.marks[index] as number) ?? true);
+    if (isHeard && (isPlain || this.couldReadPast(operation, slot))) {
       this.fills[operation] = index;
       this.makers[slot] = operation;
       this.spend(operation, slot, 1);
       return true;
     }
     store.rollBack(this.marks[index] as number);
-    this.blameFor(plan.at(operation).input, index, this.blameAt(index));
+    // What a plain one changes, if anything, is the same whatever was before.
+    if (!(runs && isPlain)) this.blameFor(plan.at(operation).input, index, this.blameAt(index));
     return false;
   }
 
@@ -538,8 +557,9 @@ class Answers {
     const revision = s + slots.initial;
     if (lease < 0) return null;
     const name = plan.leases.leases[lease];
-    if (store.revoked[lease] === 1 || (plan.leases.grantedAt[lease] as number) > revision) {
-      const state = store.revoked[lease] === 1 ? 'had been revoked before' : 'was not granted yet';
+    const ended = store.ended[lease] as number;
+    if (plan.leases.possiblyGranted(lease, revision + 1) <= ended) {
+      const state = ended > 0 ? 'had been revoked before' : 'was not granted yet';
       return this.wrong(i, s, about(`lease ${name} ${state}`));
     }
     if (store.hasKeys(lease)) {

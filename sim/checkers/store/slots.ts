@@ -133,9 +133,9 @@ export class Slots {
       let next = latest;
       for (let at = bucketStart[s] as number; at < end; at++) {
         const i = bucket[at] as number;
-        if (role[i] === Role.stale) continue;
+        // What is stale may be old, but not from the future.
         if (latest >= 0 && this.ended(i, latest)) return this.outOfTime(i, latest);
-        if (next < 0 || this.calledLater(i, next)) next = i;
+        if (role[i] !== Role.stale && (next < 0 || this.calledLater(i, next))) next = i;
       }
       latest = next;
     }
@@ -190,8 +190,26 @@ export class Slots {
     return low;
   }
 
+  /** The first revision behind which an operation can stand: neither the next write nor anybody behind that had returned before. */
+  lowestBucket(operation: number): number {
+    const slot = this.lowestSlot(operation);
+    const write = slot > this.count ? -1 : (this.owner[slot] as number);
+    return write >= 0 && this.ended(write, operation) ? slot : slot - 1;
+  }
+
+  /** The last one: it had not returned before all was called that must come before that revision, or make it. */
+  highestBucket(operation: number): number {
+    let [low, high] = [0, this.count];
+    while (low < high) {
+      const middle = (low + high + 1) >> 1;
+      const latest = this.latestCall(middle);
+      if (latest >= 0 && this.ended(operation, latest)) high = middle - 1;
+      else low = middle;
+    }
+    return low;
+  }
+
   private returnsBehind(): Int32Array {
-    const { role } = this.plan.columns;
     const { bucket, bucketStart, owner } = this;
     const first = new Int32Array(this.count + 1);
     const compacted = this.plan.unnumbered.filter((i) => this.compactedSlot(i) > 0);
@@ -205,7 +223,7 @@ export class Slots {
       const end = bucketStart[s + 1] as number;
       for (let at = bucketStart[s] as number; at < end; at++) {
         const i = bucket[at] as number;
-        if (this.returnedFirst(i, earliest) && role[i] !== Role.stale) earliest = i;
+        if (this.returnedFirst(i, earliest)) earliest = i;
       }
       first[s] = earliest;
       const write = owner[s] as number;

@@ -10,21 +10,19 @@ import {
   type EtcdRequest,
   type EtcdResponse,
   foundByDelete,
-  pairBefore,
   holds,
   inRange,
   isBlindPut,
   isInKeyOrder,
   isOneKey,
+  noLease,
   type Pair,
+  pairBefore,
   type RangeAnswer,
   type TxnAnswer,
 } from '../history/etcd_history.ts';
-import { judgePartitions, type LinearizabilityReport } from '../linearizability/check.ts';
-import type { CheckOptions } from '../linearizability/keys.ts';
-import { impossible, type Model, type Partition } from '../linearizability/model.ts';
-import { milliseconds } from '../linearizability/report.ts';
-import { judgeByModel } from '../linearizability/wing_gong_lowe.ts';
+import { type CheckOptions, judgeHistory, type LinearizabilityReport } from '../linearizability/check.ts';
+import { impossible, type Model } from '../linearizability/model.ts';
 import { hasWritten, mayWrite } from './columns.ts';
 import { KeyTable } from './key_table.ts';
 
@@ -34,34 +32,20 @@ import { KeyTable } from './key_table.ts';
  */
 export function checkWholeStore(
   history: readonly EtcdOperation[],
-  { stepsMax, time = milliseconds }: CheckOptions,
+  options: CheckOptions,
 ): LinearizabilityReport | null {
   const judged = history.filter(
-    ({ input, outcome }) =>
-      outcome.status === 'ok' || (outcome.status === 'unknown' && storeModel.writes(input, null)),
+    ({ input, outcome }) => outcome.status === 'ok' || (outcome.status === 'unknown' && mayWrite(input)),
   );
   const isJudged = ({ input, outcome }: EtcdOperation): boolean =>
     isJudgedByValues(input) && !(outcome.status === 'ok' && outcome.output.kind === 'error');
   if (!judged.every(isJudged)) return null;
-  const judge = judgeByModel(storeModel);
-  const partitions = [...splitByTouch(judged)].map(
-    ([key, operations]): Partition<StoreState, EtcdRequest, EtcdResponse> => ({
-      key,
-      operations,
-      model: storeModel,
-      judge,
-    }),
-  );
-  return judgePartitions(partitions, stepsMax, () => ({
-    time,
-    refused: [],
-    headline: () => null,
-    couldExplain: () => false,
-  }));
+  const partOf = partsByTouch(judged);
+  return judgeHistory(judged, { ...storeModel, part: (input) => partOf.get(input) ?? '' }, options);
 }
 
-/** Parts that have no key in common, named by their keys, in order of first use. */
-function splitByTouch(history: readonly EtcdOperation[]): Map<string, EtcdOperation[]> {
+/** By request the part that it belongs to. Parts have no key in common, and are named by their keys. */
+function partsByTouch(history: readonly EtcdOperation[]): Map<EtcdRequest, string> {
   const table = new KeyTable();
   for (const { input, outcome } of history) {
     visitKeys(input, (key) => table.intern(key));
@@ -90,15 +74,9 @@ function splitByTouch(history: readonly EtcdOperation[]): Map<string, EtcdOperat
     if (name === undefined) names.set(rootOf(id), [table.keys[id] as ByteString]);
     else name.push(table.keys[id] as ByteString);
   }
-  const parts = new Map<string, EtcdOperation[]>();
-  history.forEach((operation, at) => {
-    const id = touched[at] as number;
-    const name = id < 0 ? '' : (names.get(rootOf(id)) ?? []).sort(compareStrings).map(toText).join(', ');
-    const part = parts.get(name);
-    if (part === undefined) parts.set(name, [operation]);
-    else part.push(operation);
-  });
-  return parts;
+  const nameOf = (id: number): string =>
+    id < 0 ? '' : (names.get(rootOf(id)) ?? []).sort(compareStrings).map(toText).join(', ');
+  return new Map(history.map(({ input }, at) => [input, nameOf(touched[at] as number)]));
 }
 
 function visitRanges(
@@ -153,18 +131,16 @@ export function isJudgedByValues(input: EtcdRequest): boolean {
 
 /** etcd's store without its revisions: what keys hold, how often they were written, and what requests answer then. */
 const storeModel: Model<StoreState, EtcdRequest, EtcdResponse> = {
-  name: 'a key-value store',
-  init: new Map(),
+  initial: new Map(),
   step(state, input, output) {
-    if (output !== null && output.kind !== input.kind) return impossible;
-    const next = apply(state, input, output, state);
+    if (output !== undefined && output.kind !== input.kind) return impossible;
+    const next = apply(state, input, output ?? null, state);
     // Not knowing the answer, a request that changes nothing is the same as none.
-    return next === null || (output === null && next === state) ? impossible : next;
+    return next === null || (output === undefined && next === state) ? impossible : next;
   },
   key: (state) => JSON.stringify([...state].map(([key, { value, version }]) => [key, value, version])),
-  writes: (input, output) => (output === null ? mayWrite(input) : hasWritten(input, output)),
-  describeInput: requestText,
-  describeOutput: responseText,
+  writes: (input, output) => (output === undefined ? mayWrite(input) : hasWritten(input, output)),
+  describe: (input, output) => requestText(input) + (output === undefined ? '' : responseText(input, output)),
   describeState: (state) =>
     state.size === 0
       ? 'the store is empty'
@@ -233,7 +209,9 @@ function stateWith(state: StoreState, keys: readonly ByteString[], to: Held | nu
 function isPair(pair: Pair | null, key: ByteString, held: Held | undefined): boolean {
   if (pair === null || held === undefined) return pair === null && held === undefined;
   const sameVersion = pair.version === undefined || pair.version === held.version;
-  return pair.key === key && pair.value === held.value && sameVersion;
+  // Nothing that is judged here attaches leases.
+  const isFree = pair.lease === undefined || pair.lease === noLease;
+  return pair.key === key && pair.value === held.value && sameVersion && isFree;
 }
 
 function arePairs(pairs: readonly Pair[], keys: readonly ByteString[], state: StoreState): boolean {

@@ -69,7 +69,7 @@ const v2Form: RecipeForm = {
     }
     return {
       operations: lines.length,
-      judge: (stepsMax) => judgedWithWatches({ operations, watches }, { stepsMax, clockErrorNs, settled }),
+      judge: (budget) => judgedWithWatches({ operations, watches }, { ...budget, clockErrorNs, settled }),
     };
   },
 };

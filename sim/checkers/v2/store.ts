@@ -10,10 +10,14 @@
  * A node with a time to live brings along an operation that nobody called, `expire`: it may take the node away at any time after that.
  */
 import { nsPerSecond } from '../../../core/limits.ts';
-import { judgePartitions, type LinearizabilityReport } from '../linearizability/check.ts';
-import { impossible, type Model, type Partition } from '../linearizability/model.ts';
-import { milliseconds, plural, type TimeText } from '../linearizability/report.ts';
-import { judgeByModel } from '../linearizability/wing_gong_lowe.ts';
+import {
+  type CheckOptions,
+  judgeHistory,
+  type LinearizabilityReport,
+  undecided,
+} from '../linearizability/check.ts';
+import { impossible, type Model } from '../linearizability/model.ts';
+import { plural } from '../linearizability/report.ts';
 import {
   cleanPath,
   nameInOrder,
@@ -32,18 +36,16 @@ export const v2Guarantee = {
     'All answers are those of one order of the operations; every change has an index of its own that grows, compares see what is there, nothing expires before its time (etcd: v2 API, atomic operations and quorum reads).',
 } as const;
 
-interface V2Options {
-  readonly stepsMax: number;
+interface V2Options extends CheckOptions {
   /** How much earlier than its time to live a node may expire because clocks differ, in nanoseconds. */
   readonly clockErrorNs?: number;
   /** What is known to have expired, and when it was heard of, by the operation that gave it its time. */
   readonly expired?: ReadonlyMap<number, WatchedEvent>;
-  readonly time?: TimeText;
 }
 
 export function checkV2(
   history: readonly V2Operation[],
-  { stepsMax, clockErrorNs = 0, expired, time = milliseconds }: V2Options,
+  { clockErrorNs = 0, expired, ...options }: V2Options,
 ): LinearizabilityReport {
   const relevant = history.filter(
     ({ input, outcome }) => outcome.status === 'ok' || (outcome.status === 'unknown' && input.kind !== 'get'),
@@ -53,31 +55,11 @@ export function checkV2(
   const operations = relevant.flatMap((operation, at) =>
     withExpiry(operation, at, ++id, clockErrorNs, expired?.get(operation.id) ?? null),
   );
-  const partition: Partition<V2State, V2Request, V2Response> = {
-    key: 'the v2 store',
-    operations,
-    model: v2Model,
-    judge: judgeByModel(v2Model),
-  };
-  const report = judgePartitions([partition], stepsMax, () => ({
-    time,
-    refused: [],
-    headline: () => null,
-    couldExplain: () => false,
-  }));
-  const violations = report.violations.map((each) => ({ ...each, check: v2Guarantee.name }));
-  const checks = report.checks.map((check) => ({
-    ...check,
-    ...v2Guarantee,
-    detail: plural(relevant.length, 'operation'),
-  }));
-  if (report.verdict !== 'violation' || !relevant.some(isNameless)) return { ...report, checks, violations };
-  const undecided = checks.map((check) => ({
-    ...check,
-    status: 'unknown' as const,
-    detail: 'nobody knows the name that a createInOrder without an answer made',
-  }));
-  return { ...report, verdict: 'unknown', checks: undecided, violations: [] };
+  const report = judgeHistory(operations, v2Model, { ...options, guarantee: v2Guarantee });
+  if (report.verdict === 'violation' && relevant.some(isNameless))
+    return undecided(report, 'nobody knows the name that a createInOrder without an answer made');
+  const detail = plural(relevant.length, 'operation');
+  return { ...report, checks: report.checks.map((check) => ({ ...check, detail })) };
 }
 
 function isNameless({ input, outcome }: V2Operation): boolean {
@@ -336,9 +318,9 @@ function remove(nodes: ReadonlyMap<string, V2Node>, hash: number, path: string, 
  * The whole v2 store. Indexes are witnesses: each change has one of its own, larger than all before; there may be gaps, for the members
  * keep their own affairs in the same store. Of a change without an answer the index is not known, and fits everything.
  */
-export const v2Model: Model<V2State, V2Request, V2Response> = {
-  name: 'the v2 store',
-  init: emptyV2,
+export const v2Model = {
+  initial: emptyV2,
+  part: () => 'the v2 store',
   step: (state, request, response) => {
     const isWrite = request.kind !== 'get';
     const answered = response?.error === null ? response : null;
@@ -346,26 +328,26 @@ export const v2Model: Model<V2State, V2Request, V2Response> = {
     const name = request.kind === 'createInOrder' ? nameOf(request, answered?.node ?? null, index) : null;
     const effect = effectOf(state, request, index, name);
     if (effect.error !== 0) {
-      if (response === null) return impossible;
+      if (response === undefined) return impossible;
       return response.error === effect.error ? state : impossible;
     }
     const done = effect as Done;
     if (response?.error === V2Error.testFailed && done.maybeRefused === true) return state;
-    if (response !== null && (answered === null || !fits(done, answered, request))) return impossible;
+    if (response !== undefined && (answered === null || !fits(done, answered, request))) return impossible;
     if (!isWrite) return state;
     if (index !== unknownIndex && index <= state.index) return impossible;
     return { index: Math.max(index, state.index), nodes: done.nodes, hash: done.hash };
   },
   key: ({ index, hash }) => hash ^ Math.imul(index, 0x9e3779b1),
   equal: isSameV2,
-  writes: ({ kind }, response) => kind !== 'get' && (response === null || response.error === null),
-  describeInput,
-  describeOutput,
+  writes: ({ kind }, response) => kind !== 'get' && (response === undefined || response.error === null),
+  describe: (request, response) =>
+    describeInput(request) + (response === undefined ? '' : describeOutput(request, response)),
   describeState: ({ index, nodes }) =>
     nodes.size === 0
       ? 'the store is empty'
       : `the store at index ${index} holds ${[...nodes].map(([path, { value }]) => (value === null ? path : `${path} = ${JSON.stringify(value)}`)).join(', ')}`,
-};
+} satisfies Model<V2State, V2Request, V2Response>;
 
 function nameOf({ key, owner }: V2Request, node: V2NodeView | null, index: number): string {
   if (index !== unknownIndex) return nameInOrder(index);

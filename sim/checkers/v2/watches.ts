@@ -5,7 +5,7 @@
  *     the store did              set(/a, "1") of index 7, set(/a, "2") of index 8
  *     wait for /a from index 7   heard of set(/a, "2") of index 8            <- broken: the first match is index 7
  */
-import type { LinearizabilityReport } from '../linearizability/check.ts';
+import type { CheckOptions, LinearizabilityReport } from '../linearizability/check.ts';
 import {
   countText,
   type HistoryCheck,
@@ -40,13 +40,11 @@ export interface V2History {
   readonly watches: readonly V2Watch[];
 }
 
-export interface V2HistoryOptions {
-  readonly stepsMax: number;
+export interface V2HistoryOptions extends CheckOptions {
   /** How much earlier than its time to live a node may expire because clocks differ, in nanoseconds. */
   readonly clockErrorNs?: number;
   /** Up to this index every watch that was open to the end had the time to hear; 0: not known. */
   readonly settled?: number;
-  readonly time?: TimeText;
 }
 
 export interface V2HistoryReport {
@@ -63,11 +61,11 @@ export interface V2HistoryReport {
  */
 export function checkV2History(
   { operations, watches }: V2History,
-  { stepsMax, clockErrorNs = 0, settled = 0, time = milliseconds }: V2HistoryOptions,
+  { clockErrorNs = 0, settled = 0, time = milliseconds, ...budget }: V2HistoryOptions,
 ): V2HistoryReport {
   const changes = new KnownChanges(operations, watches);
   const found = settle(operations, changes, { clockErrorNs, time });
-  const store = checkV2(found.operations, { stepsMax, clockErrorNs, expired: found.expired, time });
+  const store = checkV2(found.operations, { ...budget, clockErrorNs, expired: found.expired, time });
   const violations = [
     ...watches.flatMap((watch) => new V2WatchReader(watch, changes, { settled, time }).read() ?? []),
     ...found.violations,

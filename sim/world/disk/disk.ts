@@ -2,7 +2,8 @@
  * One member's disk, behind a page cache. It outlives the member's crashes.
  *
  *     write, rename, truncate      change the cache, and reads see them at once
- *     sync                         takes what is dirty with it, and makes it durable when its time has come; syncs are done in their order
+ *     sync                         takes what is dirty with it, and makes it durable when its time has come: those of one file in their order,
+ *                                  two files on their own, so that what was written last may be durable first
  *     power loss                   keeps, drops or tears what no finished sync has covered (`crash`)
  *     the process alone ends       syncs go on and nobody is told (`abandonSyncs`); the next process reads the cache as it is
  *
@@ -11,7 +12,14 @@
 import { assert, AssertionError } from '../../../core/base/assert.ts';
 import { compareStrings } from '../../../core/base/bytes.ts';
 import { nsPerSecond, sectorBytes } from '../../../core/limits.ts';
-import { type Disk, DiskError, type DiskErrorCode, type Random, type Token } from '../../../core/ports.ts';
+import {
+  type BytesOnDemand,
+  type Disk,
+  DiskError,
+  type DiskErrorCode,
+  type Random,
+  type Token,
+} from '../../../core/ports.ts';
 import type { RandomStream } from '../random.ts';
 import { type CrashMode, type DiskLatency, isUnder, noDiskFaults } from './faults.ts';
 import {
@@ -23,6 +31,7 @@ import {
   type Ranges,
   rangesBytes,
   rangesTouch,
+  type SectorCounts,
   touchedSectors,
   VirtualDirectory,
   VirtualFile,
@@ -32,7 +41,7 @@ import {
 export interface DiskHost {
   nowNs(): number;
   /**
-   * Calls `completeSync(id)` of the disk at `atNs`. Times never go back from one call to the next, so a scheduler that
+   * Calls `completeSync(id)` of the disk at `atNs`. Of one file times never go back from one call to the next, so a scheduler that
    * breaks ties by order of scheduling keeps the order of submission.
    */
   scheduleCompletion(id: number, atNs: number): void;
@@ -63,7 +72,6 @@ export class VirtualDisk implements Disk {
   private names = new Namespace();
   private syncs: PendingSync[] = [];
   private nextSyncId = 1;
-  private lastCompletionNs = 0;
   private usedBytes = 0;
 
   constructor(host: DiskHost, latency: DiskLatency, random: RandomStream) {
@@ -73,24 +81,24 @@ export class VirtualDisk implements Disk {
     this.chances = new FaultStreams(random);
   }
 
-  write(path: string, offsetBytes: number, bytes: Uint8Array): void {
+  write(path: string, offsetBytes: number, written: Uint8Array | BytesOnDemand): void {
     if (offsetBytes < 0 || !Number.isSafeInteger(offsetBytes))
       throw new AssertionError(`write to ${path} at offset ${offsetBytes}`);
     const file = this.names.file(path) ?? this.names.add(path, new VirtualFile());
     if (this.chances.hits('write error', this.faults.writeErrorPer10k)) {
       file.writeError = 'EIO';
-      this.fault('write error', path, offsetBytes, bytes.length);
+      this.fault('write error', path, offsetBytes, written.length);
       return;
     }
-    const growth = bytes.length === 0 ? 0 : Math.max(0, offsetBytes + bytes.length - file.size);
+    const growth = written.length === 0 ? 0 : Math.max(0, offsetBytes + written.length - file.size);
     if (this.usedBytes + growth > this.faults.fullAtBytes) {
       file.writeError = 'ENOSPC';
-      this.fault('disk full', path, offsetBytes, bytes.length);
+      this.fault('disk full', path, offsetBytes, written.length);
       return;
     }
     this.usedBytes += growth;
-    file.write(offsetBytes, bytes);
-    this.host.onWrite(path, offsetBytes, bytes.length);
+    file.write(offsetBytes, written);
+    this.host.onWrite(path, offsetBytes, written.length);
   }
 
   truncate(path: string, sizeBytes: number): void {
@@ -134,7 +142,9 @@ export class VirtualDisk implements Disk {
       id,
       token,
       path,
+      target: file,
       file,
+      doneNs: 0,
       ranges,
       size,
       changes: [],
@@ -150,7 +160,7 @@ export class VirtualDisk implements Disk {
     assert(directory !== null, `sync of ${path}, which is no directory`);
     const changes = this.names.takePending(directory);
     const id = this.nextSyncId++;
-    const nothing = { file: null, ranges: [], size: 0, writeError: null };
+    const nothing = { target: directory, file: null, doneNs: 0, ranges: [], size: 0, writeError: null };
     const untouched = { hardened: false, moved: false, abandoned: false };
     this.submit({ id, token, path, changes, ...nothing, ...untouched });
   }
@@ -159,24 +169,32 @@ export class VirtualDisk implements Disk {
     const { syncMinNs, syncMeanNs } = this.latency;
     const bytes = rangesBytes(sync.ranges);
     const moveNs = bytes === 0 ? 0 : Math.ceil((bytes * nsPerSecond) / this.faults.bytesPerSecond);
-    const doneNs = this.host.nowNs() + syncMinNs + this.random.exponential(syncMeanNs) + moveNs;
-    if (doneNs > this.lastCompletionNs) this.lastCompletionNs = doneNs;
+    const aloneNs = this.host.nowNs() + syncMinNs + this.random.exponential(syncMeanNs) + moveNs;
+    const before = this.syncs.findLast(({ target }) => target === sync.target);
+    sync.doneNs = Math.max(aloneNs, before?.doneNs ?? 0);
     this.syncs.push(sync);
     this.host.onSyncStart(sync.id, sync.path, bytes);
-    if (!this.standsStill) this.host.scheduleCompletion(sync.id, this.lastCompletionNs);
+    if (!this.standsStill) this.host.scheduleCompletion(sync.id, sync.doneNs);
   }
 
   /** The time of a sync has come. Null if nobody is to be told: a crash came first, or the disk stands still, or stood still. */
   completeSync(id: number): SyncCompletion | null {
-    const sync = this.syncs[0];
-    if (sync === undefined || id < sync.id || this.standsStill) return null;
-    if (sync.id !== id && !sync.moved)
-      throw new AssertionError(`sync ${id} completes before sync ${sync.id}`);
-    if (sync.id !== id) return null;
-    this.syncs.shift();
+    const at = this.syncs.findIndex((each) => each.id === id);
+    const sync = this.syncs[at];
+    if (sync === undefined || this.standsStill) return null;
+    const first = this.syncs.find(({ target }) => target === sync.target);
+    if (first !== sync && !sync.moved)
+      throw new AssertionError(`sync ${id} of ${sync.path} completes before sync ${first?.id}`);
+    if (first !== sync) return null;
+    this.syncs.splice(at, 1);
     const error = this.finish(sync);
     this.host.onSyncDone(id, sync.path, error);
     return sync.abandoned ? null : { token: sync.token, error };
+  }
+
+  /** For a program that waits for its sync without letting time pass. */
+  completeAll(): SyncCompletion[] {
+    return this.syncs.map(({ id }) => id).flatMap((id) => this.completeSync(id) ?? []);
   }
 
   private finish(sync: PendingSync): DiskErrorCode | null {
@@ -300,10 +318,11 @@ export class VirtualDisk implements Disk {
   release(): void {
     if (!this.standsStill) return;
     this.standsStill = false;
-    this.lastCompletionNs = Math.max(this.lastCompletionNs, this.host.nowNs());
+    const lastNs = this.syncs.reduce((ns, { doneNs }) => Math.max(ns, doneNs), this.host.nowNs());
     for (const sync of this.syncs) {
       sync.moved = true;
-      this.host.scheduleCompletion(sync.id, this.lastCompletionNs);
+      sync.doneNs = lastNs;
+      this.host.scheduleCompletion(sync.id, lastNs);
     }
     this.host.onFault('stall ended', '', 0, 0, -1);
   }
@@ -346,6 +365,10 @@ export class VirtualDisk implements Disk {
     return this.names.file(path)?.size ?? -1;
   }
 
+  isDirectory(path: string): boolean {
+    return this.names.directory(path) !== null;
+  }
+
   list(path: string): readonly string[] {
     return this.names.names(path);
   }
@@ -366,8 +389,8 @@ export class VirtualDisk implements Disk {
   }
 
   /**
-   * Power loss. 'keep': all that was written survives; 'drop': nothing that was not synced; 'tear': every un-synced sector,
-   * size and name on its own; 'random' draws one of them. Syncs on their way never complete. Afterwards the cache holds
+   * Power loss. 'keep': all that was written survives; 'drop': nothing that was not synced; 'tear': every file on its own,
+   * a third of them whole, the others sector by sector, and every name; 'random' draws one of them. Syncs on their way never complete. Afterwards the cache holds
    * what the platter holds.
    */
   crash(random: Random, mode: CrashMode): CrashOutcome {
@@ -379,7 +402,6 @@ export class VirtualDisk implements Disk {
     this.syncs = [];
     this.hidesLoss = false;
     this.hasLied = false;
-    this.lastCompletionNs = 0;
     const files = crashFiles(this.names, outcome, random);
     const keepName = (chance: Random) => outcome === 'keep' || (outcome === 'tear' && chance.below(2) === 1);
     const nameCounts = this.names.crash(keepName, random);
@@ -409,7 +431,6 @@ export class VirtualDisk implements Disk {
     copy.names = this.names.clone(copyNode);
     copy.syncs = this.syncs.map((sync) => copySync(sync, copyNode));
     copy.nextSyncId = this.nextSyncId;
-    copy.lastCompletionNs = this.lastCompletionNs;
     copy.usedBytes = this.usedBytes;
     copy.standsStill = this.standsStill;
     copy.hidesLoss = this.hidesLoss;
@@ -424,6 +445,10 @@ interface PendingSync {
   readonly id: number;
   readonly token: Token;
   readonly path: string;
+  /** What is synced: the file or the directory. */
+  readonly target: VirtualFile | VirtualDirectory;
+  /** When it is done. */
+  doneNs: number;
   /** Null for a directory. */
   readonly file: VirtualFile | null;
   readonly ranges: Ranges;
@@ -442,6 +467,7 @@ interface PendingSync {
 function copySync(sync: PendingSync, copyNode: CopyNode): PendingSync {
   return {
     ...sync,
+    target: copyNode(sync.target),
     file: sync.file === null ? null : (copyNode(sync.file) as VirtualFile),
     ranges: [...sync.ranges],
     changes: sync.changes.map((change) => copyChange(change, copyNode)),
@@ -492,13 +518,21 @@ function crashFiles(names: Namespace, mode: CrashMode, random: Random): FileOutc
     const counts = { kept: 0, dropped: 0 };
     if (mode === 'keep') file.crashKeeping(counts);
     else if (mode === 'drop') file.crashDropping(counts);
-    else file.crashTearing(random, counts);
+    else tearFile(file, random, counts);
     const { kept: keptSectors, dropped: droppedSectors } = counts;
     if (keptSectors + droppedSectors > 0) {
       outcomes.push({ path: names.pathOf(file), keptSectors, droppedSectors });
     }
   }
   return outcomes.sort((a, b) => compareStrings(a.path, b.path));
+}
+
+/** The kernel writes back file by file: one may be as new as it was in memory, and the next one, written before it, old. */
+function tearFile(file: VirtualFile, random: Random, counts: SectorCounts): void {
+  const draw = file.hasUnsynced() ? random.below(6) : 0;
+  if (draw === 0) file.crashKeeping(counts);
+  else if (draw === 1) file.crashDropping(counts);
+  else file.crashTearing(random, counts);
 }
 
 // Tearing finds the most; a crash that keeps or drops all is what most people imagine.

@@ -12,11 +12,99 @@
 import { assert } from '../../../core/base/assert.ts';
 import { compareStrings } from '../../../core/base/bytes.ts';
 import { sectorBytes } from '../../../core/limits.ts';
-import type { DiskErrorCode, Random } from '../../../core/ports.ts';
+import type { BytesOnDemand, DiskErrorCode, Random } from '../../../core/ports.ts';
 
-const initialCapacity = 1024;
+const nothing = new Uint8Array(0);
+const capacityMin = 1024;
 
-interface SectorCounts {
+/** As a database's pages are mostly; some runs have smaller ones. */
+const blockBytesMax = 4096;
+
+/** What covers whole blocks from `start` on, and has not been made. */
+interface Unmade {
+  readonly start: number;
+  readonly written: BytesOnDemand;
+}
+
+/**
+ * The bytes of one side of a file. What was written as bytes on demand, in whole blocks, stays so until somebody reads any byte of this
+ * side; it can be replaced, and copied to the other side, without ever being made.
+ */
+class Content {
+  private made: Uint8Array = nothing;
+  /** By where each block begins. */
+  private readonly unmade = new Map<number, Unmade>();
+  private blockBytes = blockBytesMax;
+
+  get isMade(): boolean {
+    return this.unmade.size === 0;
+  }
+
+  /** All the bytes, and zeros after them, at least up to `end`: to be read, and to be changed. */
+  upTo(end: number): Uint8Array {
+    if (end > this.made.length) this.made = grown(this.made, end);
+    if (this.unmade.size > 0) this.make();
+    return this.made;
+  }
+
+  private make(): void {
+    let from: Unmade | null = null;
+    let bytes: Uint8Array = nothing;
+    for (const [at, each] of this.unmade) {
+      if (each !== from) bytes = each.written.bytes();
+      from = each;
+      const end = at + this.blockBytes;
+      if (end > this.made.length) this.made = grown(this.made, end);
+      this.made.set(bytes.subarray(at - each.start, end - each.start), at);
+    }
+    this.unmade.clear();
+  }
+
+  private useBlocksOf(bytes: number): void {
+    if (bytes === this.blockBytes) return;
+    this.make();
+    this.blockBytes = bytes;
+  }
+
+  write(start: number, written: Uint8Array | BytesOnDemand): void {
+    const end = start + written.length;
+    if (written instanceof Uint8Array) {
+      this.upTo(end).set(written, start);
+      return;
+    }
+    let { blockBytes } = this;
+    while (start % blockBytes !== 0 || end % blockBytes !== 0) blockBytes /= 2;
+    if (blockBytes < sectorBytes) return this.write(start, written.bytes());
+    this.useBlocksOf(blockBytes);
+    const unmade = { start, written };
+    for (let at = start; at < end; at += blockBytes) this.unmade.set(at, unmade);
+  }
+
+  /** Takes over the bytes [start, end) of the file's other side. */
+  copy(from: Content, start: number, end: number): void {
+    let at = start;
+    if (!from.isMade) {
+      const { blockBytes } = from;
+      this.useBlocksOf(blockBytes);
+      for (; at + blockBytes <= end; at += blockBytes) {
+        const unmade = from.unmade.get(at);
+        if (unmade === undefined) break;
+        this.unmade.set(at, unmade);
+      }
+    }
+    if (at < end) this.upTo(end).set(from.upTo(end).subarray(at, end), at);
+  }
+
+  clone(): Content {
+    const copy = new Content();
+    copy.made = this.made.slice();
+    copy.blockBytes = this.blockBytes;
+    for (const [at, unmade] of this.unmade) copy.unmade.set(at, unmade);
+    return copy;
+  }
+}
+
+export interface SectorCounts {
   kept: number;
   dropped: number;
 }
@@ -31,38 +119,37 @@ export class VirtualFile {
   platterSize = 0;
   /** An error of an earlier write, reported by the next sync. */
   writeError: DiskErrorCode | null = null;
-  private cache = new Uint8Array(initialCapacity);
-  private platter = new Uint8Array(initialCapacity);
+  private cache = new Content();
+  private platter = new Content();
   /** While nobody uses the file there is no platter but these sectors, where it differs from the cache. */
   private apart: ReadonlyMap<number, Uint8Array> | null = null;
   private dirty: Ranges = [];
   /** Sectors as they were before the last sync that covered them; filled only while stale reads are wanted. */
   private older = new Map<number, Uint8Array>();
 
-  write(offset: number, bytes: Uint8Array): void {
-    if (bytes.length === 0) return;
+  write(offset: number, written: Uint8Array | BytesOnDemand): void {
+    if (written.length === 0) return;
     this.part();
-    const end = offset + bytes.length;
-    if (end > this.cache.length) this.cache = grown(this.cache, end);
-    this.cache.set(bytes, offset);
+    const end = offset + written.length;
+    this.cache.write(offset, written);
     // A gap is written as zeros: the platter may hold older bytes there that an un-synced truncate has not reached.
-    addRange(this.dirty, offset > this.size ? this.size : offset, end);
+    const start = offset > this.size ? this.size : offset;
+    // Mostly it is the only one since the last sync: a literal has room for it, an empty array that is pushed to makes room for 17 numbers.
+    if (this.dirty.length === 0) this.dirty = [start, end];
+    else addRange(this.dirty, start, end);
     if (end > this.size) this.size = end;
   }
 
   truncate(size: number): void {
     this.part();
-    if (size < this.size) {
-      this.cache.fill(0, size, this.size);
-    } else {
-      if (size > this.cache.length) this.cache = grown(this.cache, size);
-      addRange(this.dirty, this.size, size);
-    }
+    if (size < this.size) this.cache.upTo(this.size).fill(0, size, this.size);
+    else addRange(this.dirty, this.size, size);
     this.size = size;
   }
 
   read(offset: number, length: number): Uint8Array {
-    return this.cache.slice(Math.min(offset, this.size), Math.min(offset + length, this.size));
+    const bytes = this.cache.upTo(this.size);
+    return bytes.slice(Math.min(offset, this.size), Math.min(offset + length, this.size));
   }
 
   hasUnsynced(): boolean {
@@ -84,17 +171,16 @@ export class VirtualFile {
   /** Makes the ranges durable, and the size the file had when their sync was submitted. */
   harden(ranges: Ranges, size: number): void {
     this.part();
-    if (size > this.platter.length) this.platter = grown(this.platter, size);
     for (let i = 0; i < ranges.length; i += 2) {
       const start = ranges[i] as number;
       const end = Math.min(ranges[i + 1] as number, size);
-      if (start < end) this.platter.set(this.cache.subarray(start, end), start);
+      if (start < end) this.platter.copy(this.cache, start, end);
     }
     this.setPlatterSize(size);
   }
 
   private setPlatterSize(size: number): void {
-    if (size < this.platterSize) this.platter.fill(0, size, this.platterSize);
+    if (size < this.platterSize) this.platter.upTo(this.platterSize).fill(0, size, this.platterSize);
     this.platterSize = size;
   }
 
@@ -128,7 +214,8 @@ export class VirtualFile {
     this.part();
     const bytes = new Uint8Array(sectorBytes);
     const start = sector * sectorBytes;
-    bytes.set(this.platter.subarray(start, Math.max(start, Math.min(start + sectorBytes, this.platterSize))));
+    const end = Math.max(start, Math.min(start + sectorBytes, this.platterSize));
+    bytes.set(this.platter.upTo(this.platterSize).subarray(start, end));
     return bytes;
   }
 
@@ -137,7 +224,7 @@ export class VirtualFile {
     this.part();
     const start = sector * sectorBytes;
     const end = Math.min(start + sectorBytes, this.platterSize);
-    if (start < end) this.platter.set(bytes.subarray(0, end - start), start);
+    if (start < end) this.platter.upTo(end).set(bytes.subarray(0, end - start), start);
   }
 
   isDirty(sector: number): boolean {
@@ -149,7 +236,7 @@ export class VirtualFile {
     this.part();
     const start = sector * sectorBytes;
     const end = Math.min(start + sectorBytes, this.size);
-    if (start < end) this.cache.set(this.platterSector(sector).subarray(0, end - start), start);
+    if (start < end) this.cache.upTo(end).set(this.platterSector(sector).subarray(0, end - start), start);
   }
 
   /** Power loss that keeps every un-synced byte. */
@@ -170,14 +257,15 @@ export class VirtualFile {
     this.part();
     const sectors = touchedSectors(this.dirty);
     const size = this.tornSize(random, sectors);
-    if (size > this.platter.length) this.platter = grown(this.platter, size);
+    const cache = this.cache.upTo(size);
+    const platter = this.platter.upTo(size);
     let kept = 0;
     for (const sector of sectors) {
       if (random.below(2) === 0) continue;
       kept++;
       const start = sector * sectorBytes;
-      const end = Math.min(start + sectorBytes, size, this.cache.length);
-      if (start < end) this.platter.set(this.cache.subarray(start, end), start);
+      const end = Math.min(start + sectorBytes, size);
+      if (start < end) platter.set(cache.subarray(start, end), start);
     }
     counts.kept += kept;
     counts.dropped += sectors.length - kept;
@@ -202,24 +290,25 @@ export class VirtualFile {
     this.dirty = [];
     this.writeError = null;
     this.size = this.platterSize;
-    if (this.cache.length < this.size) this.cache = new Uint8Array(this.platter.length);
-    this.cache.fill(0);
-    this.cache.set(this.platter.subarray(0, this.size));
+    this.cache = this.platter.clone();
   }
 
   /** Keeps one copy of what both sides have, for as long as nobody uses the file. */
   settle(): void {
-    if (this.apart !== null || this.platterSize > this.cache.length) return;
+    // Both sides have what is not made in common.
+    if (this.apart !== null || !this.cache.isMade || !this.platter.isMade) return;
+    const cache = this.cache.upTo(this.platterSize);
+    const platter = this.platter.upTo(this.platterSize);
     const apart = new Map<number, Uint8Array>();
     for (let start = 0; start < this.platterSize; start += sectorBytes) {
-      if (isEqualSector(this.cache, this.platter, start)) continue;
+      if (isEqualSector(cache, platter, start)) continue;
       const sector = start / sectorBytes;
       apart.set(sector, this.platterSector(sector));
       // Then two copies are as good.
       if (apart.size * apartShare > this.platterSize / sectorBytes) return;
     }
     this.apart = apart;
-    this.platter = nothing;
+    this.platter = new Content();
   }
 
   /** Before the platter is read or either side changes: two copies again. */
@@ -227,8 +316,8 @@ export class VirtualFile {
     const { apart } = this;
     if (apart === null) return;
     this.apart = null;
-    this.platter = this.cache.slice();
-    this.platter.fill(0, this.platterSize);
+    this.platter = this.cache.clone();
+    this.platter.upTo(this.platterSize).fill(0, this.platterSize);
     for (const [sector, bytes] of apart) this.setPlatterSector(sector, bytes);
   }
 
@@ -238,15 +327,13 @@ export class VirtualFile {
     copy.size = this.size;
     copy.platterSize = this.platterSize;
     copy.writeError = this.writeError;
-    copy.cache = this.cache.slice();
-    copy.platter = this.platter.slice();
+    copy.cache = this.cache.clone();
+    copy.platter = this.platter.clone();
     copy.dirty = [...this.dirty];
     copy.older = new Map(this.older);
     return copy;
   }
 }
-
-const nothing = new Uint8Array(0);
 
 /** One sector in so many may differ. */
 const apartShare = 8;
@@ -256,8 +343,8 @@ function isEqualSector(a: Uint8Array, b: Uint8Array, start: number): boolean {
   return true;
 }
 
-function grown(bytes: Uint8Array, needed: number): Uint8Array<ArrayBuffer> {
-  const larger = new Uint8Array(Math.max(needed, bytes.length * 2));
+function grown(bytes: Uint8Array, needed: number): Uint8Array {
+  const larger = new Uint8Array(Math.max(needed, bytes.length * 2, capacityMin));
   larger.set(bytes);
   return larger;
 }

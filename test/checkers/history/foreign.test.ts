@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { parseEdn, parseJepsenEdn } from '../../../sim/checkers/history/jepsen.ts';
+import { parseEdn } from '../../../sim/checkers/history/edn.ts';
+import { readJepsenMaps, registersOf } from '../../../sim/checkers/history/jepsen.ts';
 import {
   joinClients,
   parseRobustnessOperations,
@@ -182,18 +183,24 @@ describe('EDN', () => {
       ].join('\n');
     expect(judgeRecorded(parseRecorded(plain(3)), { stepsMax }).verdict).toBe('linearizable');
     expect(judgeRecorded(parseRecorded(plain(4)), { stepsMax }).verdict).toBe('violation');
-    const tuples = parseJepsenEdn(
-      [
-        '{:type :invoke, :f :cas, :value [7 [nil [1 2]]], :process 4, :time 1, :index 0}',
-        '{:type :fail, :f :cas, :value [7 [nil [1 2]]], :error :did-not-succeed, :process 4, :time 2, :index 1}',
-        '{:type :invoke, :f :read, :value [7 [nil nil]], :process 4, :time 3, :index 2}',
-        '{:type :ok, :f :read, :value [7 [1 5]], :process 4, :time 4, :index 3}',
-      ].join('\n'),
+    const tuples = registersOf(
+      readJepsenMaps(
+        [
+          '{:type :invoke, :f :cas, :value [7 [nil [1 2]]], :process 4, :time 1, :index 0}',
+          '{:type :fail, :f :cas, :value [7 [nil [1 2]]], :error :did-not-succeed, :process 4, :time 2, :index 1}',
+          '{:type :invoke, :f :read, :value [7 [nil nil]], :process 4, :time 3, :index 2}',
+          '{:type :ok, :f :read, :value [7 [1 5]], :process 4, :time 4, :index 3}',
+        ].join('\n'),
+        false,
+      ),
     );
     expect(tuples.map(({ input }) => input)).toEqual([
       { kind: 'compareAndSwap', key: '7', expected: { value: '1' }, value: '2' },
       { kind: 'get', key: '7' },
     ]);
-    expect(tuples[1]?.outcome).toEqual({ status: 'ok', output: { kind: 'get', value: '5', version: 1 } });
+    expect(tuples[1]?.outcome).toEqual({
+      status: 'ok',
+      output: { kind: 'get', value: '5', modRevision: 1, revision: 1 },
+    });
   });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { visitEdn } from '../../../sim/checkers/history/jepsen.ts';
+import { visitEdn } from '../../../sim/checkers/history/edn.ts';
 import { judgeRecorded, parseRecorded } from '../../../sim/checkers/judge.ts';
 
 const judge = (lines: readonly string[]): { form: string; verdict: string; operations: number } => {
@@ -94,7 +94,7 @@ describe('EDN files', () => {
 
   it('must say what became of a call', () => {
     expect(() => judge(['{:process 0, :type :done, :f :read}'])).toThrow(
-      ':type :invoke, :ok, :fail or :info, found',
+      ':type :invoke, :ok, :fail or :info, and :f, found',
     );
   });
 });

@@ -1,15 +1,15 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type Operation, timelineOf } from '../../../sim/checkers/history/operation.ts';
+import type { Operation } from '../../../sim/checkers/history/operation.ts';
 import type { KvInput, KvOperation, KvOutput } from '../../../sim/checkers/history/registers.ts';
 import type { Explanation } from '../../../sim/checkers/linearizability/explanation.ts';
 import {
   checkLinearizability,
   kvModelFor,
   kvWrites,
-  registerOfKey,
+  registersOf,
 } from '../../../sim/checkers/linearizability/keys.ts';
-import { isOpen, splitByKey } from '../../../sim/checkers/linearizability/model.ts';
+import { partsOf } from '../../../sim/checkers/linearizability/model.ts';
 import { refute } from '../../../sim/checkers/linearizability/register.ts';
 import { searchRegister } from '../../../sim/checkers/linearizability/register_search.ts';
 import { judgeByModel } from '../../../sim/checkers/linearizability/wing_gong_lowe.ts';
@@ -75,24 +75,21 @@ const smallHistory: fc.Arbitrary<KvOperation[]> = fc
   );
 
 function byKey(history: readonly KvOperation[]): KvOperation[][] {
-  return [...splitByKey(history, kvWrites).values()];
+  return [...partsOf(history, kvModelFor([])).values()];
 }
 
 function judgeAsRegister(operations: readonly Operation<KvInput, KvOutput>[]): string {
-  const register = registerOfKey(operations);
-  if (register === null) throw new Error('a mod revision is compared');
-  const timeline = timelineOf(operations, isOpen);
-  const { verdict, order } = searchRegister(register, timeline, stepsMax);
-  if (verdict === 'linearizable') expect(refute(register, timeline, order)).toBeNull();
+  const [register] = registersOf(operations)?.values() ?? [];
+  if (register === undefined) throw new Error('a mod revision is compared');
+  const { verdict, order } = searchRegister(register, { stepsMax });
+  if (verdict === 'linearizable') expect(refute(register, order)).toBeNull();
   return verdict;
 }
 
 function judgeAsModel(operations: readonly KvOperation[]): string {
-  const { verdict, order } = judgeByModel(kvModelFor(operations))(operations, stepsMax);
-  const register = registerOfKey(operations);
-  if (verdict === 'linearizable' && register !== null) {
-    expect(refute(register, timelineOf(operations, isOpen), order)).toBeNull();
-  }
+  const { verdict, order } = judgeByModel(kvModelFor(operations))(operations, { stepsMax });
+  const [register] = registersOf(operations)?.values() ?? [];
+  if (verdict === 'linearizable' && register !== undefined) expect(refute(register, order)).toBeNull();
   return verdict;
 }
 
@@ -103,7 +100,7 @@ function expectTrue(history: readonly KvOperation[], { key, contradiction, culpr
       .filter(({ input, outcome }) => input.key === key && outcome.status !== 'fail')
       .map((operation): KvOperation => {
         const { id, input, outcome } = operation;
-        const output = outcome.status === 'ok' ? outcome.output : null;
+        const output = outcome.status === 'ok' ? outcome.output : undefined;
         // What certainly changed nothing is no candidate for an effect.
         if (!ids.includes(id) && !kvWrites(input, output))
           return { ...operation, outcome: { status: 'fail' } };
@@ -147,7 +144,7 @@ describe('longer histories with few values, some with a wrong answer', () => {
       const draw = drawFrom(seed);
       const shape = {
         operations: 10 + draw(20),
-        clients: 2 + draw(5),
+        clients: 2 + draw(9),
         keys: 1,
         unknownPer1000: draw(2) * 200,
         values: draw(4),

@@ -2,11 +2,10 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
-import { parseJepsenEtcd } from '../../../sim/checkers/history/jepsen.ts';
-import { parsePorcupineKv } from '../../../sim/checkers/history/text_history.ts';
+import { readJepsenLog, readJepsenMaps, registersOf, textsOf } from '../../../sim/checkers/history/jepsen.ts';
 import { checkLinearizability, kvModelFor } from '../../../sim/checkers/linearizability/keys.ts';
-import { isOpen, splitByKey } from '../../../sim/checkers/linearizability/model.ts';
-import { checkTextStore } from '../../../sim/checkers/linearizability/texts.ts';
+import { isOpen, partsOf } from '../../../sim/checkers/linearizability/model.ts';
+import { checkTextStore, textModel } from '../../../sim/checkers/linearizability/texts.ts';
 import { judgeByModel } from '../../../sim/checkers/linearizability/wing_gong_lowe.ts';
 import { hasOracle } from '../../oracle.ts';
 
@@ -30,7 +29,7 @@ describe.runIf(judged)('recorded histories', () => {
     let spentMs = 0;
     for (const row of rows) {
       const [file, linearizable] = row.split('\t') as [string, string];
-      const history = parseJepsenEtcd(read('jepsen-etcd', file));
+      const history = registersOf(readJepsenLog(read('jepsen-etcd', file)));
       const start = performance.now();
       const { verdict, explanations } = checkLinearizability(history, { stepsMax });
       spentMs += performance.now() - start;
@@ -45,7 +44,9 @@ describe.runIf(judged)('recorded histories', () => {
           operation.outcome.status === 'ok' ||
           (isOpen(operation) && operation.input.kind !== 'get' && operation.outcome.status === 'unknown'),
       );
-      expect(judgeByModel(kvModelFor(said))(said, stepsMax).verdict, `${file}, by the model`).toBe(wanted);
+      expect(judgeByModel(kvModelFor(said))(said, { stepsMax }).verdict, `${file}, by the model`).toBe(
+        wanted,
+      );
     }
     // With their explanations. Far above what it takes, for slow machines.
     expect(spentMs).toBeLessThan(5000);
@@ -55,13 +56,13 @@ describe.runIf(judged)('recorded histories', () => {
     const files = readdirSync(resolve(root, 'kv')).sort();
     expect(files.length).toBeGreaterThan(0);
     for (const file of files) {
-      const { verdict } = checkTextStore(parsePorcupineKv(read('kv', file)), { stepsMax });
+      const { verdict } = checkTextStore(textsOf(readJepsenMaps(read('kv', file), false)), { stepsMax });
       expect(verdict, file).toBe(file.includes('-bad') ? 'violation' : 'linearizable');
     }
   });
 
   it('are split by key', () => {
-    const history = parsePorcupineKv(read('kv', 'c10-ok.txt'));
-    expect(splitByKey(history, ({ kind }) => kind !== 'get').size).toBe(10);
+    const history = textsOf(readJepsenMaps(read('kv', 'c10-ok.txt'), false));
+    expect(partsOf(history, textModel).size).toBe(10);
   });
 });

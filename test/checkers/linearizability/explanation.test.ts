@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { KvOperation } from '../../../sim/checkers/history/registers.ts';
 import { Wording } from '../../../sim/checkers/linearizability/explanation.ts';
 import { checkLinearizability, kvModelFor } from '../../../sim/checkers/linearizability/keys.ts';
+import { fullModel } from '../../../sim/checkers/linearizability/model.ts';
 import { milliseconds } from '../../../sim/checkers/linearizability/report.ts';
 import { type HistoryWriter, writeHistory } from './builders.ts';
 import { drawFrom, realHistory } from './histories.ts';
@@ -78,7 +79,7 @@ const cases: Readonly<Record<string, HistoryWriter>> = {
 };
 
 function transcript(name: string, history: readonly KvOperation[]): string {
-  const wording = new Wording(kvModelFor(history), milliseconds);
+  const wording = new Wording(fullModel(kvModelFor(history)), milliseconds);
   const { verdict, violations } = checkLinearizability(history, { stepsMax: 1_000_000 });
   return [
     `### ${name}`,

@@ -1,9 +1,18 @@
 import { describe, expect, it } from 'vitest';
 import { HistoryFormatError } from '../../../sim/checkers/history/file_reading.ts';
-import { jepsenRegister, parseJepsenEtcd } from '../../../sim/checkers/history/jepsen.ts';
-import { parsePorcupineKv } from '../../../sim/checkers/history/text_history.ts';
+import {
+  jepsenRegister,
+  readJepsenLog,
+  readJepsenMaps,
+  registersOf,
+  textsOf,
+} from '../../../sim/checkers/history/jepsen.ts';
+import type { TextOperation } from '../../../sim/checkers/history/operation.ts';
+import type { KvOperation } from '../../../sim/checkers/history/registers.ts';
 
 const line = (text: string): string => `INFO  jepsen.util - ${text}`;
+const parsePorcupineKv = (text: string): TextOperation[] => textsOf(readJepsenMaps(text, false));
+const parseJepsenEtcd = (text: string): KvOperation[] => registersOf(readJepsenLog(text));
 
 function errorOf(parse: () => unknown): HistoryFormatError | null {
   try {
@@ -33,6 +42,7 @@ describe("Jepsen's etcd log", () => {
       {
         id: 1,
         process: 0,
+        client: 'process 0',
         input: { kind: 'get', key },
         callNs: 1,
         callSequence: 1,
@@ -43,6 +53,7 @@ describe("Jepsen's etcd log", () => {
       {
         id: 2,
         process: 1,
+        client: 'process 1',
         input: { kind: 'put', key, value: '4' },
         callNs: 2,
         callSequence: 2,
@@ -53,6 +64,7 @@ describe("Jepsen's etcd log", () => {
       {
         id: 3,
         process: 2,
+        client: 'process 2',
         input: { kind: 'compareAndSwap', key, expected: { value: '4' }, value: '3' },
         callNs: 6,
         callSequence: 6,
@@ -63,6 +75,7 @@ describe("Jepsen's etcd log", () => {
       {
         id: 4,
         process: 0,
+        client: 'process 0',
         input: { kind: 'get', key },
         callNs: 8,
         callSequence: 8,
@@ -73,10 +86,10 @@ describe("Jepsen's etcd log", () => {
     ]);
   });
 
-  it('tells a failed compare, which is an answer, from a failed operation', () => {
+  it('takes a failure for what did not happen, also of a cas', () => {
     const outcomes = (text: string): unknown => parseJepsenEtcd(text).map(({ outcome }) => outcome);
     expect(outcomes([line('1 :invoke :cas [0 3]'), line('1 :fail :cas [0 3]')].join('\n'))).toEqual([
-      { status: 'ok', output: { kind: 'compareAndSwap', succeeded: false } },
+      { status: 'fail' },
     ]);
     expect(outcomes([line('1 :invoke :cas [0 3]'), line('1 :fail :cas :refused')].join('\n'))).toEqual([
       { status: 'fail' },
@@ -90,30 +103,25 @@ describe("Jepsen's etcd log", () => {
     [
       'a foreign line',
       ['hello'],
-      'line 1: expected "INFO  jepsen.util - PROCESS :invoke|:ok|:fail|:info :read|:write|:cas VALUE", found "hello"',
+      'line 1: expected "INFO  jepsen.util - PROCESS :invoke|:ok|:fail|:info :read|:write|... VALUE", found "hello"',
     ],
-    ['an unknown operation', [line('1 :invoke :append 3')], 'line 1: expected "INFO'],
     [
       'an answer without a call',
       [line('1 :ok :read 3')],
-      'line 1: expected a call of get by process 1 before its answer, found none',
+      'line 1: expected a call of read by process 1 before its answer, found none',
     ],
     [
       'an answer to another call',
       [line('1 :invoke :write 3'), line('1 :ok :read 3')],
-      'line 2: expected a call of get by process 1 before its answer, found put in line 1',
+      'line 2: expected a call of read by process 1 before its answer, found write in line 1',
     ],
     [
       'a call during a call',
       [line('1 :invoke :write 3'), line('1 :invoke :read nil')],
-      'line 2: expected process 1 to end its put of line 1 first, found another call, get',
+      'line 2: expected process 1 to end its write of line 1 first, found another call, read',
     ],
-    ['a value that is no integer', [line('1 :invoke :write x')], 'line 1: expected an integer, found "x"'],
-    [
-      'a cas of one value',
-      [line('1 :invoke :cas [1]')],
-      'line 1: expected two integers, [OLD NEW], found "[1]"',
-    ],
+    ['a write of nothing', [line('1 :invoke :write nil')], 'line 1: expected a value to write, found nil'],
+    ['a cas of one value', [line('1 :invoke :cas [1]')], 'line 1: expected :value [OLD NEW], found "[1]"'],
   ])('refuses %s', (_name, lines, message) => {
     const error = errorOf(() => parseJepsenEtcd(lines.join('\n')));
     expect(error?.message).toContain(message);
@@ -164,8 +172,7 @@ describe("Porcupine's key-value log", () => {
   });
 
   it.each([
-    ['{:process 0, :type :invoke, :f :get, :key "0"}', 'line 1: expected {:process N'],
-    ['{:process 0, :type :invoke, :f :get, :key "0", :value "a"}', 'line 1: expected a get of nil'],
+    ['{:process 0, :type :invoked, :f :get, :key "0"}', 'line 1: expected :process N'],
     ['{:process 0, :type :invoke, :f :put, :key "0", :value nil}', 'line 1: expected a text to put'],
     ['{:process 0, :type :invoke, :f :put, :key "0", :value "\\q"}', 'line 1: expected a string literal'],
     ['{:process 0, :type :ok, :f :put, :key "0", :value "a"}', 'line 1: expected a call of put by process 0'],

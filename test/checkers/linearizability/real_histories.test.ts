@@ -1,5 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import type { KvOperation } from '../../../sim/checkers/history/registers.ts';
 import { checkLinearizability } from '../../../sim/checkers/linearizability/keys.ts';
 import { runs } from '../../runs.ts';
 import { drawFrom, type HistoryShape, realHistory } from './histories.ts';
@@ -39,6 +40,18 @@ describe('histories with a real order behind them', () => {
       const { verdict } = checkLinearizability(realHistory(shape, drawFrom(seed)), { stepsMax });
       expect(verdict, `seed ${seed}`).toBe('linearizable');
     }
+  });
+
+  it('of 50 clients on one key, whose values come again, are decided', () => {
+    const shape = { operations: 300, clients: 50, keys: 1, unknownPer1000: 0, values: 20, deletes: 0 };
+    const history = realHistory(shape, drawFrom(3));
+    const budget = { stepsMax: 50_000_000 };
+    expect(checkLinearizability(history, budget).verdict).toBe('linearizable');
+    // Nobody deletes the key.
+    const last = history.findLast(({ input }) => input.kind === 'get') as KvOperation;
+    const outcome = { status: 'ok', output: { kind: 'get', value: null } } as const;
+    const lied = history.map((operation) => (operation === last ? { ...operation, outcome } : operation));
+    expect(checkLinearizability(lied, budget).verdict).toBe('violation');
   });
 
   it.each(Object.entries(lies))('are rejected with one %s', (name, lie) => {

@@ -11,7 +11,7 @@ function verdictOf({ history }: HistoryWriter, stepsMax = 1_000_000): string {
       ({ outcome, input }) =>
         outcome.status === 'ok' || (outcome.status === 'unknown' && input.kind !== 'get'),
     ),
-    stepsMax,
+    { stepsMax },
   );
   if (new Set(history.map(({ input }) => input.key)).size === 1) expect(single.verdict).toBe(verdict);
   return verdict;
@@ -156,7 +156,7 @@ describe('the budget', () => {
     expect(
       judgeByModel(kvModelFor(history))(
         history.filter(({ outcome }) => outcome.status === 'ok'),
-        20,
+        { stepsMax: 20 },
       ).verdict,
     ).toBe('unknown');
   });

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { parsePorcupineKv, type TextOperation } from '../../../sim/checkers/history/text_history.ts';
+import { readJepsenMaps, textsOf } from '../../../sim/checkers/history/jepsen.ts';
+import type { TextOperation } from '../../../sim/checkers/history/operation.ts';
 import { lineOfLog } from '../../../sim/checkers/linearizability/report.ts';
 import { checkTextStore } from '../../../sim/checkers/linearizability/texts.ts';
 import { runs } from '../../runs.ts';
@@ -10,7 +11,10 @@ const event = (process: number, type: string, f: string, value: string): string 
   `{:process ${process}, :type :${type}, :f :${f}, :key "k", :value ${value}}`;
 
 function check(...events: string[]): ReturnType<typeof checkTextStore> {
-  return checkTextStore(parsePorcupineKv(events.join('\n')), { stepsMax: 100_000, time: lineOfLog });
+  return checkTextStore(textsOf(readJepsenMaps(events.join('\n'), false)), {
+    stepsMax: 100_000,
+    time: lineOfLog,
+  });
 }
 
 describe('a store of texts', () => {
@@ -55,10 +59,10 @@ describe('a store of texts', () => {
       event(2, 'ok', 'get', '""'),
     );
     expect(violations[0]?.sentence).toBe(
-      'get(k) = "" by client 2, from line 3 to line 4, has no place in any order of the operations on k',
+      'get(k) = "" by process 2, from line 3 to line 4, has no place in any order of the operations on k',
     );
     expect(violations[0]?.lines).toContain(
-      '  Before append(k, "a") by client 1? No: that had returned at line 2, and this one began at line 3.',
+      '  Before append(k, "a") by process 1? No: that had returned at line 2, and this one began at line 3.',
     );
   });
 });

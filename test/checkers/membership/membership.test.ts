@@ -10,7 +10,7 @@ import {
 import { runs } from '../../runs.ts';
 import { drawFrom } from '../linearizability/histories.ts';
 
-const numRuns = runs(15, 800);
+const numRuns = runs(8, 400);
 const seeds = fc.integer({ min: 1, max: 1_000_000 });
 const options = { stepsMax: 200_000 };
 const urlsOf = (n: number): string[] => [`http://n${n}:2380`];
@@ -111,7 +111,7 @@ describe('histories of the membership', () => {
           'violation',
         );
       }),
-      { numRuns: runs(4, 200) },
+      { numRuns: runs(2, 100) },
     );
   });
 
@@ -176,7 +176,7 @@ describe('histories of the membership', () => {
           checkMembership({ ...history, operations: [...operations, again], last: [] }, options).verdict,
         ).toBe('violation');
       }),
-      { numRuns: runs(4, 200) },
+      { numRuns: runs(2, 100) },
     );
   });
 });

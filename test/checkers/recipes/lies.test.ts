@@ -34,6 +34,8 @@ describe('a sole owner', () => {
 
   it('accepts who comes after the session has, or may have, ended', () => {
     expect(checkSoleOwner([hold('b', 7, 10, 20), hold('a', 5, 1, 10)])).toEqual([]);
+    // Told renewal by renewal.
+    expect(checkSoleOwner([hold('a', 5, 1, 10), hold('a', 5, 8, 17), hold('b', 7, 17, 20)])).toEqual([]);
   });
 
   it('rejects who comes before', () => {
@@ -127,6 +129,16 @@ describe('transactions', () => {
     ]);
   });
 
+  it('rejects what others saw changed, and a revision that wrote something else', () => {
+    // Whoever wrote x at 4 had no answer.
+    const seen = { revision: 4, reads: [read('x', 4)], writes: [] };
+    expect(rules(checkTransactions([seen, { revision: 5, reads: [read('x', 2)], writes: ['x'] }]))).toEqual([
+      'serializable',
+    ]);
+    const other = { revision: 4, reads: [], writes: ['y'] };
+    expect(rules(checkTransactions([seen, other]))).toEqual(['own revision']);
+  });
+
   it('rejects what was read of later, and a revision of two', () => {
     const early = { revision: 5, reads: [read('x', 5)], writes: ['y'] };
     expect(rules(checkTransactions([early]))).toEqual(['nothing of later']);
@@ -166,6 +178,15 @@ describe('registrations', () => {
     expect(checkRegistrations([life({})], late, { ...limits, calmNs: 190 })).toEqual([]);
     expect(checkRegistrations([life({})], late, { ...limits, calmNs: null })).toEqual([]);
     expect(checkRegistrations([life({ crashedNs: null, leftNs: 95 })], [see(false, 96)], limits)).toEqual([]);
+  });
+
+  it('accepts who comes again under the same name', () => {
+    const again = life({ renewedNs: 200, crashedNs: null });
+    const seen = [see(true, 90), see(false, 112), see(true, 195)];
+    expect(checkRegistrations([life({}), again], seen, limits)).toEqual([]);
+    expect(rules(checkRegistrations([life({}), again], [...seen, see(false, 205)], limits))).toEqual([
+      'not before its time',
+    ]);
   });
 
   it('rejects who goes too soon, too late or never', () => {
@@ -246,5 +267,7 @@ describe('observers of an election', () => {
     ]);
     expect(rules(checkObservers(proclaimed, [see(5, 6, 'a2'), see(5, 5, 'a')]))).toEqual(['never back']);
     expect(rules(checkObservers(proclaimed, [see(7, 7, 'c')]))).toEqual(['no inventions']);
+    const other = { ...see(5, 5, 'a2'), observer: 'p' };
+    expect(rules(checkObservers(proclaimed, [see(5, 5, 'a'), other]))).toEqual(['no inventions']);
   });
 });

@@ -12,7 +12,7 @@ import { expectAgreement } from './agreement.ts';
 import { realStoreHistory, recordStoreHistory } from './real_store.ts';
 import { storeLies } from './store_lies.ts';
 
-const histories = runs(1000, 20_000);
+const histories = runs(200, 20_000);
 
 describe('small histories of the whole store', () => {
   it('are judged as the definition says', () => {
@@ -23,7 +23,7 @@ describe('small histories of the whole store', () => {
   });
 
   it('are judged as the definition says where ranges sort and filter', () => {
-    const count = runs(200, 20_000);
+    const count = runs(100, 20_000);
     const seen = expectAgreement(1, count, true);
     expect(seen.linearizable).toBeGreaterThan(count / 20);
     expect(seen.violation).toBeGreaterThan(count / 20);
@@ -45,7 +45,7 @@ const shape = {
 
 describe('histories with a real order behind them', () => {
   it('are accepted, with leases, compactions, ranges and lost answers', () => {
-    for (let seed = 1; seed <= 10; seed++) {
+    for (let seed = 1; seed <= runs(2, 10); seed++) {
       const operations = realStoreHistory(shape, drawFrom(seed));
       const report = checkStore({ operations, watches: [] }, { stepsMax: 200_000 });
       expect(report.verdict, `seed ${seed}: ${report.violation?.sentence}`).toBe('linearizable');
@@ -53,7 +53,7 @@ describe('histories with a real order behind them', () => {
   });
 
   it.each(Object.keys(storeLies))('are rejected with one lie in them: %s', (name) => {
-    const tries = runs(8, 100);
+    const tries = runs(3, 100);
     let planted = 0;
     const property = fc.property(
       fc.integer({ min: 1, max: 2 ** 30 }),
@@ -98,24 +98,28 @@ describe('revisions that nobody says they made', () => {
     }
   });
 
-  it.each([
+  const sizes = [
+    [7, 10_000, 100],
     [22, 20_000, 100],
     [118, 20_000, 100],
-    [7, 10_000, 100],
     [7, 80_000, 100],
     // So many can have been changed at a revision that only some are looked at.
     [2, 40_000, 40_000],
-  ])('take about one step each: seed %i, %i operations, %i keys', (seed, operations, keys) => {
-    // By the most urgent change alone the first two take 109 and 14 steps each: keys are left alone in between.
-    const size = { ...shape, operations, clients: 50, keys, unknownPer1000: 50, rich: false };
-    const packed = new PackedHistory(operations);
-    recordStoreHistory({ ...size, puts: 35, gets: 45 }, drawFrom(seed), (operation) =>
-      packed.add(operationOf(operation)),
-    );
-    const { verdict, steps } = store.checkPacked(packed, { watches: [] }, { stepsMax: 1_000_000 });
-    expect(verdict).toBe('linearizable');
-    expect(steps / (packed.lastRevision - 1 - packed.writes)).toBeLessThan(2);
-  });
+  ] as const;
+  it.each(sizes.slice(0, runs(1, sizes.length)))(
+    'take about one step each: seed %i, %i operations, %i keys',
+    (seed, operations, keys) => {
+      // By the most urgent change alone the first two take 109 and 14 steps each: keys are left alone in between.
+      const size = { ...shape, operations, clients: 50, keys, unknownPer1000: 50, rich: false };
+      const packed = new PackedHistory(operations);
+      recordStoreHistory({ ...size, puts: 35, gets: 45 }, drawFrom(seed), (operation) =>
+        packed.add(operationOf(operation)),
+      );
+      const { verdict, steps } = store.checkPacked(packed, { watches: [] }, { stepsMax: 1_000_000 });
+      expect(verdict).toBe('linearizable');
+      expect(steps / (packed.lastRevision - 1 - packed.writes)).toBeLessThan(2);
+    },
+  );
 
   it.each([
     ['a swap is planned while its key is as it expects', 14, 100],

@@ -1,6 +1,6 @@
-import { checkStore } from '../plain_history.ts';
+import { checkStore, type EtcdOperation } from '../plain_history.ts';
 import { expect } from 'vitest';
-import { drawFrom } from '../linearizability/histories.ts';
+import { type Draw, drawFrom } from '../linearizability/histories.ts';
 import { mutate } from './mutate.ts';
 import { hasStoreOrder } from './naive_store.ts';
 import { realStoreHistory } from './real_store.ts';
@@ -27,9 +27,11 @@ export function expectAgreement(
       rich: draw(3) > 0,
       // Half of them are full of what is rare.
       ...(draw(2) === 0 ? { puts: 15, gets: 5, swaps: 0, deletes: 5, rich: true } : {}),
+      ...(draw(4) === 0 ? { puts: 5, gets: 5, swaps: 0, deletes: 0, rich: true, leases: true } : {}),
       ...(sorts ? { puts: 25, gets: 3, swaps: 2, deletes: 3, keys: 1 + draw(4), rich: true, sorts } : {}),
     };
     let history = realStoreHistory(shape, draw);
+    history = history.map((each) => weakened(each, draw));
     const changes = draw(3);
     for (let i = 0; i < changes; i++) history = mutate(history, draw);
     const wanted = hasStoreOrder(history) ? 'linearizable' : 'violation';
@@ -40,4 +42,14 @@ export function expectAgreement(
     seen[wanted]++;
   }
   return seen;
+}
+
+/** Some reads may be answered by a member that is behind, and some grants name no revision. */
+function weakened(operation: EtcdOperation, draw: Draw): EtcdOperation {
+  const { input, outcome } = operation;
+  if (input.kind === 'range' && input.revision === undefined && draw(3) === 0)
+    return { ...operation, input: { ...input, serializable: true } };
+  if (outcome.status !== 'ok' || outcome.output.kind !== 'leaseGrant' || draw(3) > 0) return operation;
+  const { revision: _, ...output } = outcome.output;
+  return { ...operation, outcome: { status: 'ok', output } };
 }

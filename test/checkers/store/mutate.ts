@@ -16,8 +16,27 @@ export function mutate(history: readonly EtcdOperation[], draw: Draw): EtcdOpera
   const { outcome } = operation;
   if (outcome.status !== 'ok') return out;
   if (draw(8) === 0) out[at] = { ...operation, outcome: { status: 'unknown' } };
+  else if (operation.input.kind.startsWith('lease') && draw(2) === 0) out[at] = reversed(operation, draw);
   else out[at] = { ...operation, outcome: { status: 'ok', output: lie(outcome.output, draw) } };
   return out;
+}
+
+/** What was refused is said to be done, and the other way round. */
+function reversed(operation: EtcdOperation, draw: Draw): EtcdOperation {
+  const { input, outcome } = operation;
+  const isDone = outcome.status === 'ok' && outcome.output.kind !== 'error';
+  const revision = 1 + draw(4);
+  if (input.kind === 'leaseGrant') {
+    const output: EtcdResponse = isDone
+      ? { kind: 'error', error: 'leaseExists' }
+      : { kind: 'leaseGrant', lease: input.lease, revision };
+    return { ...operation, outcome: { status: 'ok', output } };
+  }
+  if (input.kind !== 'leaseRevoke') return operation;
+  const output: EtcdResponse = isDone
+    ? { kind: 'error', error: 'leaseNotFound' }
+    : { kind: 'leaseRevoke', revision };
+  return { ...operation, outcome: { status: 'ok', output } };
 }
 
 function lie(output: EtcdResponse, draw: Draw): EtcdResponse {

@@ -20,7 +20,14 @@ export function hasStoreOrder(
   );
 }
 
+/** The member that is asked answers by itself; so it does a txn that has nothing else in it, or nothing at all (etcd: isTxnSerializable). */
+export function mayBeOld(input: EtcdOperation['input']): boolean {
+  if (input.kind === 'range') return input.serializable === true;
+  return input.kind === 'txn' && [...input.success, ...input.failure].every(mayBeOld);
+}
+
 function before(a: EtcdOperation, b: EtcdOperation): boolean {
+  if (mayBeOld(b.input)) return false;
   if (a.outcome.status !== 'ok' || a.returnNs === null || a.returnSequence === null) return false;
   return a.returnNs < b.callNs || (a.returnNs === b.callNs && a.returnSequence < b.callSequence);
 }
@@ -46,7 +53,8 @@ function extend(
   });
 }
 
-/** A compaction's header says nothing. */
+/** A compaction's header says nothing, and a grant's may be missing. */
 function sameAnswer(told: EtcdResponse, answer: EtcdResponse): boolean {
+  if (told.kind === 'leaseGrant' && told.revision === undefined) return answer.kind === told.kind;
   return told.kind === answer.kind && (told.kind === 'compact' || isDeepStrictEqual(told, answer));
 }

@@ -27,6 +27,8 @@ export interface StoreShape {
   readonly rich: boolean;
   /** Some of the ranges of rich histories sort, filter, or show keys only, in txns and outside. */
   readonly sorts?: boolean;
+  /** What is rich is about leases alone. */
+  readonly leases?: boolean;
 }
 
 interface Running {
@@ -87,9 +89,10 @@ class Requests {
     const { draw, store } = this;
     const lease = (): string => String(1 + draw(this.granted + 1));
     if (this.shape.sorts === true && draw(3) === 0) return this.special();
-    switch (draw(14)) {
+    switch (draw(this.shape.leases === true ? 3 : 14)) {
       case 0:
-        return { kind: 'leaseGrant', lease: String(++this.granted) };
+        // Some are granted again, whether they are still there or not.
+        return { kind: 'leaseGrant', lease: draw(3) === 0 ? lease() : String(++this.granted) };
       case 1:
         return { kind: 'leaseRevoke', lease: lease() };
       case 2:

@@ -16,7 +16,7 @@ function* states(seed: number): Generator<V2State> {
     let state = emptyV2;
     for (let id = 1; id <= 8; id++) {
       const request = { ...requestOf(draw, id, false), owner: draw(2) };
-      const next = v2Model.step(state, request, null);
+      const next = v2Model.step(state, request, undefined);
       if (next !== impossible) yield (state = next);
     }
   }
@@ -49,7 +49,9 @@ describe('states of the v2 store', () => {
     const byHash = judgeByModel({ ...v2Model, key: () => 0 });
     for (let seed = 1; seed <= 10; seed++) {
       const history = realV2History(seed, 60, { unknownPer100: 10, spread: 3 });
-      expect(byHash(history, 100_000), `seed ${seed}`).toEqual(byText(history, 100_000));
+      expect(byHash(history, { stepsMax: 100_000 }), `seed ${seed}`).toEqual(
+        byText(history, { stepsMax: 100_000 }),
+      );
     }
   });
 });

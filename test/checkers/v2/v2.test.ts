@@ -93,7 +93,8 @@ describe('histories of the v2 store', () => {
       fc.property(seeds, (seed) => {
         const { violations, verdict } = checkV2(
           realV2History(seed, 60, { unknownPer100: 5, living: true }),
-          options,
+          // One in some hundred has so many unanswered calls that it needs more steps.
+          { stepsMax: 5_000_000 },
         );
         expect(violations.map(({ sentence, lines }) => [sentence, ...lines].join('\n'))).toEqual([]);
         expect(verdict).toBe('linearizable');

@@ -64,7 +64,7 @@ function expired({ operations, watches }: Told): readonly [V2WatchEvent, V2Opera
 }
 
 describeSensitivity<Told, V2WatchGuarantee | 'store'>('what a watch of the v2 API hears', {
-  numRuns: runs(4, 100),
+  numRuns: runs(2, 100),
   truth: (_size, seed) => realV2Watches(1 + seed, 40),
   judge: ({ operations, watches, settled }) => {
     const { violations, store } = checkV2History({ operations, watches }, { stepsMax: 200_000, settled });

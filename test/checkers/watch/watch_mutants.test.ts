@@ -76,7 +76,7 @@ const isAlone = ({ modRevision }: WatchEvent, _n: number, all: readonly WatchEve
 const progress = (revision: number): WatchResponse => ({ kind: 'progress', revision, ns: 1, sequence: 0 });
 
 describeSensitivity<Watched, WatchGuarantee>('what a watch hears', {
-  numRuns: runs(12, 400),
+  numRuns: runs(6, 400),
   truth: watched,
   judge,
   mutants: {

@@ -125,7 +125,7 @@ describe.runIf(hasEtcd)('detcd ctl and etcdctl', () => {
       expect(out).toContain(' 10000 / 10000  100.00%');
     }
     expect(told[1]).toBe(told[0]);
-  });
+  }, 240_000);
 
   it('check whether a cluster keeps up', async () => {
     for (const { url } of servers) {

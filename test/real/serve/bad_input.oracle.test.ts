@@ -84,7 +84,10 @@ describe('what a running member is sent', () => {
   it('malformed gRPC: the call fails, and no other', async () => {
     expect(await call(client, '/etcdserverpb.KV/Put', Buffer.from('0affffffff', 'hex'))).toMatch(/^13 /);
     expect(await call(client, '/etcdserverpb.KV/Nothing', Buffer.alloc(0))).toMatch(/^12 /);
-    expect(await call(client, '/etcdserverpb.KV/Txn', Buffer.from('1200', 'hex'))).toMatch(/^13 /);
+    // An operation in which nothing is chosen.
+    expect(await call(client, '/etcdserverpb.KV/Txn', Buffer.from('1200', 'hex'))).toBe(
+      '3 etcdserver: key not found',
+    );
     expect(await call(client, '/etcdserverpb.KV/Range', Buffer.alloc(0))).toBe(
       '3 etcdserver: key is not provided',
     );

@@ -3,11 +3,11 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { expect } from 'vitest';
+import { packageRoot } from '../../../core/real/config/package_root.ts';
 import { type Cluster, type ClusterMember, pause, type Program, withCluster } from './cluster.ts';
 import { RecordedLoad } from './recorded_load.ts';
 
-const detcdProgram = fileURLToPath(new URL('../../../bin/detcd.mjs', import.meta.url));
+const detcdProgram = fileURLToPath(new URL('bin/detcd.mjs', packageRoot));
 const clients = 6;
 /** Longer than an election takes. */
 const pausedMs = 2500;
@@ -54,8 +54,10 @@ export async function survives(
     }
     await load.stop();
     const found = await keysOnce(cluster.members[0] as ClusterMember);
-    expect(load.acknowledged.filter((key) => !found.has(key))).toEqual([]);
-    expect(check(load.lines)).toMatch(/^LINEARIZABLE /);
+    const lost = load.acknowledged.filter((key) => !found.has(key));
+    if (lost.length > 0) throw new Error(`acknowledged and lost: ${lost.join(', ')}`);
+    const verdict = check(load.lines);
+    if (!verdict.startsWith('LINEARIZABLE ')) throw new Error(verdict);
     await cluster.agreedHash();
     return { faults, succeeded: load.succeeded };
   });

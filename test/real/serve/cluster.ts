@@ -4,9 +4,10 @@ import { rmSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { packageRoot } from '../../../core/real/config/package_root.ts';
 import { etcdctl, guardOf, scratchDirectory } from '../../etcd_process.ts';
 
-const detcdProgram = fileURLToPath(new URL('../../../bin/detcd.mjs', import.meta.url));
+const detcdProgram = fileURLToPath(new URL('bin/detcd.mjs', packageRoot));
 const stepMsMax = 40_000;
 
 export type Program = 'detcd' | 'etcd';
@@ -15,6 +16,10 @@ export interface ClusterOptions {
   readonly args?: readonly string[];
   /** Of peer addresses. */
   readonly scheme?: 'http' | 'https';
+  /** Members take the ports from here on, two each, so that ids, which are made from addresses, are the same again. Absent: any. */
+  readonly firstPort?: number;
+  /** Beside this process's own. */
+  readonly env?: Readonly<Record<string, string>>;
 }
 
 export async function eventually<Result>(what: string, look: () => Promise<Result | null>): Promise<Result> {
@@ -57,20 +62,20 @@ export class ClusterMember {
   readonly peerUrl: string;
   readonly directory: string;
   log = '';
-  private readonly args: readonly string[];
+  private readonly options: ClusterOptions;
   private child: ChildProcess | null = null;
   private guard: ChildProcess | null = null;
 
   constructor(
     parts: Pick<ClusterMember, 'name' | 'program' | 'url' | 'peerUrl' | 'directory'>,
-    args: readonly string[],
+    options: ClusterOptions,
   ) {
     this.name = parts.name;
     this.program = parts.program;
     this.url = parts.url;
     this.peerUrl = parts.peerUrl;
     this.directory = parts.directory;
-    this.args = args;
+    this.options = options;
   }
 
   start(initialCluster: string, state: 'new' | 'existing'): void {
@@ -83,16 +88,21 @@ export class ClusterMember {
       `--initial-advertise-peer-urls=${this.peerUrl}`,
       `--initial-cluster=${initialCluster}`,
       `--initial-cluster-state=${state}`,
-      ...this.args,
+      ...(this.options.args ?? []),
     ];
+    const env = { ...process.env, ...this.options.env };
     const [program, first] =
       this.program === 'etcd' ? ['etcd', []] : [process.execPath, [detcdProgram, 'serve']];
     this.log = '';
-    const child = spawn(program, [...first, ...flags], { stdio: ['ignore', 'ignore', 'pipe'] });
+    const child = spawn(program, [...first, ...flags], { stdio: ['ignore', 'ignore', 'pipe'], env });
     child.on('error', (error) => (this.log += error.message));
     child.stderr?.on('data', (text: Buffer) => (this.log += text.toString()));
     this.child = child;
     this.guard = guardOf(child, '');
+  }
+
+  get pid(): number | undefined {
+    return this.child?.pid;
   }
 
   signal(signal: NodeJS.Signals): void {
@@ -185,14 +195,21 @@ export class Cluster {
 
   /** A member that does not run yet. */
   async plan(program: Program, args: readonly string[] = []): Promise<ClusterMember> {
-    const [port, peerPort] = await freePorts(2);
+    const { firstPort } = this.options;
+    const [port, peerPort] =
+      firstPort === undefined
+        ? await freePorts(2)
+        : [firstPort + 2 * this.planned, firstPort + 2 * this.planned + 1];
     const name = `m${++this.planned}`;
     const [url, peerUrl] = [
       `http://127.0.0.1:${port}`,
       `${this.options.scheme ?? 'http'}://127.0.0.1:${peerPort}`,
     ];
     const where = { name, program, url, peerUrl, directory: join(this.root, name) };
-    const member = new ClusterMember(where, [...(this.options.args ?? []), ...args]);
+    const member = new ClusterMember(where, {
+      ...this.options,
+      args: [...(this.options.args ?? []), ...args],
+    });
     this.members.push(member);
     return member;
   }

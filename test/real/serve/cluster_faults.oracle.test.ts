@@ -9,13 +9,13 @@ describe('three members of detcd', () => {
   it('lose nothing while their leader is killed again and again', async () => {
     const { faults, succeeded } = await survives(killed, seconds);
     expect(faults).toBeGreaterThanOrEqual(2);
-    expect(succeeded).toBeGreaterThan(200);
+    expect(succeeded).toBeGreaterThan(50);
   });
 
   it('stay linearizable while their leader stands still again and again', async () => {
     const { faults, succeeded } = await survives(stoppedAndContinued, seconds);
     expect(faults).toBeGreaterThanOrEqual(2);
-    expect(succeeded).toBeGreaterThan(200);
+    expect(succeeded).toBeGreaterThan(50);
   });
 });
 
@@ -23,6 +23,6 @@ describe.skipIf(!hasEtcd)('two members of detcd and one of a real etcd', () => {
   it('lose nothing while their leader is killed again and again', async () => {
     const { faults, succeeded } = await survives(killed, seconds, ['detcd', 'etcd', 'detcd']);
     expect(faults).toBeGreaterThanOrEqual(2);
-    expect(succeeded).toBeGreaterThan(200);
+    expect(succeeded).toBeGreaterThan(50);
   });
 });

@@ -52,9 +52,10 @@ export class DetcdHere {
     const port = options.port ?? (await freePort());
     const url = `${options.scheme ?? 'http'}://127.0.0.1:${port}`;
     const lines: string[] = [];
+    let served: Served | null = null;
     try {
       const config = serveConfigOf(readFlags(flagsOf(directory, url, options.args ?? []), {}).values);
-      const served = await serve(config, {
+      served = await serve(config, {
         writeLog: (line) => void lines.push(line),
         onFailed: (reason) => void lines.push(`failed: ${reason}`),
       });
@@ -62,6 +63,7 @@ export class DetcdHere {
       await detcd.becomesReady();
       return detcd;
     } catch (error) {
+      await served?.stop();
       if (owned !== null) rmSync(owned, { recursive: true, force: true });
       throw error;
     }
@@ -70,7 +72,9 @@ export class DetcdHere {
   private async becomesReady(): Promise<void> {
     const deadline = Date.now() + readyMsMax;
     while (!this.lines.some((line) => line.includes('ready to serve client requests'))) {
-      if (Date.now() > deadline) throw new Error(`not ready:\n${this.lines.slice(-20).join('')}`);
+      const hasFailed = this.lines.at(-1)?.startsWith('failed:') === true;
+      if (hasFailed || Date.now() > deadline)
+        throw new Error(`not ready:\n${this.lines.slice(-20).join('')}`);
       await new Promise((resolve) => setTimeout(resolve, 5));
     }
   }

@@ -2,7 +2,7 @@
 import { execFile, spawn } from 'node:child_process';
 
 /** Only against a command that hangs: a load check takes a busy machine half a minute. */
-const timeoutMs = 60_000;
+const timeoutMs = 110_000;
 
 export interface Ran {
   readonly status: number;

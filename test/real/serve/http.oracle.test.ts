@@ -1,26 +1,38 @@
+import { type IncomingMessage, request } from 'node:http';
+import { text as readText } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { EtcdProcess, hasEtcd } from '../../etcd_process.ts';
 import { DetcdHere } from './detcd_here.ts';
 import { runEtcdctl } from './etcdctl.ts';
 import { gatewayRequests, type V2Asked, v2Membership, v2Requests } from './v2_requests.ts';
 
-const shownHeaders = ['content-type', 'x-etcd-index', 'allow', 'access-control-allow-origin'];
+const shownHeaders = ['content-type', 'x-etcd-index', 'allow', 'access-control-allow-origin', 'location'];
 
-async function ask(url: string, { method, path, body }: V2Asked): Promise<string> {
+/** Sends the path as it is: `fetch` would resolve its `..`, and follow to another place. */
+function send(url: string, { method, path, body }: V2Asked): Promise<IncomingMessage> {
   const type = body?.startsWith('{') === true ? 'application/json' : 'application/x-www-form-urlencoded';
-  const response = await fetch(url + path, {
-    method,
-    signal: AbortSignal.timeout(10_000),
-    ...(body === undefined ? {} : { body, headers: { 'content-type': type } }),
+  const headers =
+    body === undefined ? {} : { 'content-type': type, 'content-length': Buffer.byteLength(body) };
+  const { hostname, port } = new URL(url);
+  return new Promise((resolve, reject) => {
+    const call = request({ hostname, port, method, path, headers, agent: false, timeout: 10_000 }, resolve);
+    call.on('error', reject);
+    call.on('timeout', () => call.destroy(new Error(`no answer to ${method} ${path}`)));
+    call.end(body);
   });
-  const headers = shownHeaders.map((name) => `${name}: ${response.headers.get(name)}`);
-  const text = await response.text();
-  return [response.status, ...headers, normalise(text.replaceAll(url, 'URL'))].join('\n');
+}
+
+async function ask(url: string, asked: V2Asked): Promise<string> {
+  const response = await send(url, asked);
+  const headers = shownHeaders.map((name) => `${name}: ${String(response.headers[name])}`);
+  const text = await readText(response);
+  return [response.statusCode, ...headers, normalise(text.replaceAll(url, 'URL'))].join('\n');
 }
 
 /** Ids, times and sizes are each server's own. */
 function normalise(text: string): string {
   return text
+    .replaceAll('\\ufffd', '\ufffd')
     .replace(/"(id|leader|startTime|uptime|expiration)":"[^"]*"/g, '"$1":"OWN"')
     .replace(
       /"(cluster_id|member_id|ID|leader|dbSize|dbSizeInUse|raftIndex|raftAppliedIndex)":"\d+"/g,
@@ -36,7 +48,7 @@ describe.runIf(hasEtcd)('HTTP, as a real etcd answers it', () => {
 
   beforeAll(async () => {
     etcd = await EtcdProcess.start({ args: ['--enable-v2'] });
-    detcd = await DetcdHere.start({ args: ['--enable-v2'] });
+    detcd = await DetcdHere.start({ args: ['--enable-v2', '--cors=*'] });
   });
 
   afterAll(async () => {

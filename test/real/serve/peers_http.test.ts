@@ -5,7 +5,7 @@ import { emptySnapshot, EntryType } from '../../../core/raft/entry.ts';
 import { type Message, MessageType } from '../../../core/raft/message.ts';
 import { WideIds } from '../../../core/real/config/member_config.ts';
 import type { PeerHandler, SnapshotReceipt } from '../../../core/real/host/network.ts';
-import { headersOf } from '../../../core/real/peers/dialer.ts';
+import { addressOf, headersOf, PeerDialer } from '../../../core/real/peers/dialer.ts';
 import { RaftHttp } from '../../../core/real/peers/raft_http.ts';
 import { encodePeerMessage } from '../../../core/real/peers/streams.ts';
 import type { PeerAnswer, PeerCall } from '../../../core/server/ports.ts';
@@ -235,6 +235,34 @@ describe('two ends of the protocol between members', () => {
     expect(await ask({ kind: 'version' }, { kind: 'refused' })).toBeNull();
   });
 
+  it('know what the other one runs when they have reached it, and don’t forget', async () => {
+    const [a, b] = await pair();
+    const other = a.ids.local(idB);
+    expect(a.transport.programOf(other)).toBe('unknown');
+    await until(() => a.transport.programOf(other) === 'detcd');
+    await b.transport.stop();
+    await until(() => a.lines.some((line) => line.includes('became inactive')));
+    expect(a.transport.programOf(other)).toBe('detcd');
+  });
+
+  it('answer as many strangers as there are members, those that spoke last', async () => {
+    const a = await newEnd(idA);
+    a.knows([[idB, 'http://127.0.0.1:1']]);
+    await a.start();
+    const strangers = Array.from({ length: 9 }, (_, i) => idB + BigInt(i + 1) * 2n ** 16n);
+    for (const id of strangers) {
+      const identity = { id: a.ids.local(id), clusterId, ids: a.ids, peerUrls: ['http://127.0.0.1:1'] };
+      await fetch(`${a.url}/raft`, {
+        method: 'POST',
+        headers: headersOf(identity),
+        body: Uint8Array.of(8, 8),
+      });
+    }
+    for (const id of strangers) a.transport.send(a.ids.local(id), heartbeat(a, id, 1));
+    await until(() => a.told.length === 2);
+    expect(a.told).toEqual(strangers.slice(-2).map((id) => ['unreachable', id]));
+  });
+
   it('let go of a removed member, who is told so', async () => {
     const [a, b] = await pair();
     await until(() => b.lines.some((line) => line.includes('established')));
@@ -244,6 +272,30 @@ describe('two ends of the protocol between members', () => {
 });
 
 describe('a peer address', () => {
+  it.each([
+    ['http://10.0.0.1:2380', 'http 10.0.0.1 2380'],
+    ['  HTTPS://u:p@h:2?q ', 'https h 2'],
+    ['http://h:', 'http h 80'],
+    ['https://[::1]:', 'https ::1 443'],
+    ['http://[fe80::1%25eth0]:2380', 'http fe80::1%eth0 2380'],
+    ['unix://h:2', 'http h 2'],
+    ['http://10.0.0.1:99999', 'http nowhere.invalid undefined'],
+  ])('%j leads to %s', (url, expected) => {
+    const { isSecure, host, port } = addressOf(url);
+    expect(`${isSecure ? 'https' : 'http'} ${host} ${port}`).toBe(expected);
+  });
+
+  it('that no machine has is one that nobody answers at', async () => {
+    const dialer = new PeerDialer(null);
+    const options = { method: 'GET', path: '/', headers: {} } as const;
+    for (const url of ['http://10.0.0.1:99999', 'HTTPS://10.0.0.1:99999', 'http://[::1%25nothing]:1']) {
+      expect(await dialer.request(url, { ...options, timeoutMs: 1000 }), url).toBeNull();
+      const failure = await new Promise((resolve) => dialer.open(url, options).on('error', resolve).end());
+      expect(failure, url).toBeInstanceOf(Error);
+    }
+    dialer.close();
+  });
+
   it('answers what it does not take with etcd’s statuses and texts', async () => {
     const a = await newEnd(idA);
     a.knows([[idB, 'http://127.0.0.1:1']], [0xdeadn]);

@@ -103,8 +103,11 @@ describe('messages between members', () => {
     for (const message of messages) {
       const bytes = encodePeerMessage(message, ids);
       expect(decodePeerMessage(bytes, ids)).toEqual(message);
-      // Another process, with numbers of its own, reads the same ids.
+      // Who was never heard of is nobody, and not remembered.
       const other = new WideIds();
+      expect(decodePeerMessage(bytes, other)?.from).toBe(noNode);
+      // Another process, with numbers of its own, reads the same ids.
+      for (const { foreign } of ids.entries()) other.local(foreign);
       const there = decodePeerMessage(bytes, other) as Message;
       expect([other.foreign(there.to), other.foreign(there.from)]).toEqual([
         0x8e9e05c52164694dn,

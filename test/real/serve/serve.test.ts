@@ -1,12 +1,18 @@
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { Client, credentials } from '@grpc/grpc-js';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import type { SnapshotResponse } from '../../../core/api/maintenance.ts';
-import { type Rpc, rpcs, snapshotRpc } from '../../../core/api/rpcs.ts';
+import { revisionHeader, type Rpc, rpcs, snapshotRpc } from '../../../core/api/rpcs.ts';
+import { encodeMessage } from '../../../core/api/wire.ts';
 import { fromText } from '../../../core/base/bytes.ts';
+import { pairsPerTurn } from '../../../core/limits.ts';
 import { methodOf } from '../../../core/real/faces/grpc_method.ts';
 import * as lockMessages from '../../../core/real/faces/lock.ts';
 import type { LeaseId } from '../../../core/store/mvcc/revision.ts';
-import { DetcdHere } from './detcd_here.ts';
+import { GrpcSession } from '../../etcd_grpc.ts';
+import { scratchDirectory } from '../../etcd_process.ts';
+import { DetcdHere, freePort } from './detcd_here.ts';
 
 function call<Request, Response>(
   client: Client,
@@ -27,9 +33,12 @@ const raw = (bytes: Buffer): Buffer => bytes;
 describe('a served member', () => {
   let detcd: DetcdHere;
   let client: Client;
+  let figures = '';
 
   beforeAll(async () => {
-    detcd = await DetcdHere.start({ args: ['--enable-v2', '--election-timeout=500'] });
+    figures = `http://127.0.0.1:${await freePort()}`;
+    const args = ['--enable-v2', '--election-timeout=500', `--listen-metrics-urls=${figures}`];
+    detcd = await DetcdHere.start({ args });
     client = new Client(detcd.url.replace('http://', ''), credentials.createInsecure());
   });
   afterAll(async () => {
@@ -45,6 +54,43 @@ describe('a served member', () => {
     expect([made.status, made.headers.get('x-etcd-index')]).toEqual([201, '4']);
     expect(await (await fetch(`${detcd.url}/health`)).text()).toBe('{"health":"true"}');
     expect(await (await fetch(`${detcd.url}/metrics`)).text()).toMatch(/^etcd_server_has_leader 1$/m);
+  });
+
+  it('tells how it does, and nothing else, on the addresses of --listen-metrics-urls', async () => {
+    expect(await (await fetch(`${figures}/health`)).text()).toBe('{"health":"true"}');
+    expect(await (await fetch(`${figures}/metrics`)).text()).toMatch(/^etcd_server_has_leader 1$/m);
+    const asked = await fetch(`${figures}/v3/kv/range`, { method: 'POST', body: '{"key":"YQ=="}' });
+    expect(asked.status).toBe(404);
+  });
+
+  it('takes a first request that is larger than what a client may send at once', async () => {
+    const session = new GrpcSession(detcd.url);
+    const body = encodeMessage(rpcs.put.request, {
+      key: fromText('large'),
+      value: fromText('v'.repeat(500_000)),
+    });
+    expect(await session.call('etcdserverpb.KV/Put', body)).toMatchObject({ status: 0 });
+    session.close();
+  });
+
+  it('writes a long list in another turn than it was read in', async () => {
+    const { host } = detcd.served;
+    const steps = new Set<string>();
+    const kv = { create_revision: 1, mod_revision: 1, version: 1, value: fromText('v'), lease: 0n };
+    const seen = {
+      ...kv,
+      get key() {
+        return steps.add('written') && fromText('k');
+      },
+    };
+    const kvs = Array.from({ length: pairsPerTurn + 1 }, () => seen);
+    const asked = vi.spyOn(host, 'call').mockImplementation((_request, _token, answer) => {
+      answer({ kind: 'range', range: { header: revisionHeader(1), kvs, more: false, count: kvs.length } });
+      steps.add('read');
+    });
+    const { kvs: told } = await call(client, rpcs.range, { key: fromText('k') });
+    asked.mockRestore();
+    expect([told.length, ...steps]).toEqual([kvs.length, 'read', 'written']);
   });
 
   it('tells errors with etcd’s codes and texts', async () => {
@@ -115,6 +161,54 @@ describe('a served member', () => {
     stream.on('error', () => undefined);
     for (const service of ['etcdserverpb.KV', 'etcdserverpb.Maintenance', 'v3electionpb.Election']) {
       expect(listed).toContain(service);
+    }
+  });
+});
+
+describe('an entry that can not be applied', () => {
+  /** Puts bytes that are no request into the log, as only a fault or a foreign member does. */
+  function proposeGarbage({ served: { host } }: DetcdHere): void {
+    const { running } = host.member as unknown as { running: { node: { propose(data: Uint8Array): void } } };
+    running.node.propose(Uint8Array.of(0x12, 0xff));
+    void host.request({ kind: 'put', put: { key: fromText('a') } }, undefined);
+  }
+
+  it('ends the member with a sentence that names it, and can be passed over, as no other can', async () => {
+    const root = scratchDirectory();
+    const directory = join(root, 'data');
+    const start = (...args: string[]): Promise<DetcdHere> =>
+      DetcdHere.start({ directory, args: ['--heartbeat-interval=10', '--election-timeout=50', ...args] });
+    const over = async ({ served }: DetcdHere): Promise<void> => {
+      while (!served.host.isOver) await new Promise((resolve) => setTimeout(resolve, 1));
+    };
+    /** What it says as it ends: some are ready before they come to the entry. */
+    const endOf = async (...args: string[]): Promise<string> => {
+      try {
+        const member = await start(...args);
+        await over(member);
+        await member.stop();
+        return member.lines.join('\n');
+      } catch (error) {
+        return String(error);
+      }
+    };
+    try {
+      const first = await start();
+      proposeGarbage(first);
+      await over(first);
+      const [, index = '', text = ''] = /^failed: entry (\d+) (.*)$/m.exec(first.lines.join('\n')) ?? [];
+      expect(text).toMatch(/^of term \d+ \(v2 request\) can't be applied: .*--skip-entry=\d+ \(docs/);
+      await first.stop();
+      expect(await endOf()).toContain(`entry ${index} of term`);
+      expect(await endOf('--skip-entry=3')).toContain(`the one over which it ended is ${index}`);
+      for (const args of [[`--skip-entry=${index}`], []]) {
+        const next = await start(...args);
+        expect(next.lines.join('')).toContain(`entry ${index} of term`);
+        await expect.poll(() => next.served.host.state?.store.currentRevision).toBe(2);
+        await next.stop();
+      }
+    } finally {
+      rmSync(root, { recursive: true, force: true });
     }
   });
 });

@@ -1,8 +1,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { packageRoot } from '../../../core/real/config/package_root.ts';
 import { guardOf } from '../../etcd_process.ts';
 
-const program = fileURLToPath(new URL('../../../bin/detcd.mjs', import.meta.url));
+const program = fileURLToPath(new URL('bin/detcd.mjs', packageRoot));
 
 export interface Ended {
   readonly code: number | null;
@@ -36,6 +37,11 @@ export class ServeProcess {
       if (Date.now() > deadline || this.child.exitCode !== null) throw new Error(this.log);
       await new Promise((resolve) => setTimeout(resolve, 10));
     }
+  }
+
+  /** What it has logged so far. */
+  get written(): string {
+    return this.log;
   }
 
   end(signal?: NodeJS.Signals): Promise<Ended> {

@@ -1,6 +1,7 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { get } from 'node:https';
 import { join } from 'node:path';
+import { connect } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { hasEtcd, scratchDirectory } from '../../etcd_process.ts';
 import { makeCertificates } from './certificates.ts';
@@ -97,9 +98,24 @@ describe.runIf(hasEtcd)('TLS', () => {
         '1',
       ]);
       expect(out, err).toBe('OK\n');
+      // As curl does, who can speak both.
+      expect(await protocolOf(detcd.url, readFileSync(cert, 'utf8'), ['h2', 'http/1.1'])).toBe('http/1.1');
       names.push(readFileSync(cert, 'utf8'));
       await detcd.stop();
     }
     expect(names[1]).toBe(names[0]);
   });
 });
+
+/** What the server chooses of these (ALPN). */
+function protocolOf(url: string, ca: string, offered: string[]): Promise<string | false | null> {
+  const { hostname, port } = new URL(url);
+  return new Promise((resolve, reject) => {
+    const options = { host: hostname, port: Number(port), ca, ALPNProtocols: offered };
+    const socket = connect(options, () => {
+      resolve(socket.alpnProtocol);
+      socket.end();
+    });
+    socket.on('error', reject);
+  });
+}

@@ -26,7 +26,7 @@ describe('detcd shrink', () => {
     const out = join(folder, 'small');
     const shrunk = detcdHere('shrink', red, '--time', '6s', '--out', out);
     expect(shrunk).toMatchObject({ code: 0, err: '' });
-    expect(shrunk.out).toMatch(/before {2}9 interventions, 3 members, 2 clients, 3 s/);
+    expect(shrunk.out).toMatch(/before {2}12 interventions, 3 members, 2 clients, 3 s/);
     expect(shrunk.out).toMatch(/tried {3}[\d,]+ runs? in [\d.]+ s, [\d,]+ of them with the same violation/);
     expect(shrunk.out).toMatch(/(Nothing more|time was up)/);
     expect(shrunk.out).toContain(`again   npx detcd replay ${join(out, 'trace.detcd')}`);
@@ -47,7 +47,7 @@ describe('detcd shrink', () => {
       violation: { check: string };
       files: null;
     };
-    expect(told.before).toEqual({ members: 3, clients: 2, durationMs: 3000, interventions: 9 });
+    expect(told.before).toEqual({ members: 3, clients: 2, durationMs: 3000, interventions: 12 });
     expect(told.violation.check).toBe('linearizability');
     expect(told.files).toBe(null);
   });

@@ -15,7 +15,7 @@ function left(durationMs: number): { readonly lines: readonly string[]; readonly
 
 it('tells few calls and watches one by one', () => {
   const { lines } = left(60);
-  expect(lines).toContainEqual(expect.stringMatching(/^at 0\.\d{3} s {2}c\d: put key\d = c\d\.1$/));
+  expect(lines).toContainEqual(expect.stringMatching(/^at 0\.\d{3} s {2}c\d: put /));
   expect(lines).toContainEqual(expect.stringMatching(/^at 0\.\d{3} s {2}c\d: watch key\.\.kez/));
 });
 

@@ -115,7 +115,7 @@ describe('a scenario of a person', () => {
     expect(detcdHere('run', taken).err).toContain('the catalogue has a scenario "calm-days"');
     const lonely = mkdtempSync(join(tmpdir(), 'detcd-lonely-'));
     try {
-      expect(detcdHere('run', writeJavaScript(lonely)).err).toContain('npm install detcd');
+      expect(detcdHere('run', writeJavaScript(lonely)).err).toContain('Install detcd beside it');
     } finally {
       rmSync(lonely, { recursive: true });
     }

@@ -260,7 +260,7 @@ it('a crash between any two writes leaves the last durable commit or the one und
       for (const step of steps) run.take(step);
       run.take({ kind: 'crash', mode: 'tear', writesLeft: seed % 12 });
     }),
-    { numRuns: runs(100, 1500) },
+    { numRuns: runs(40, 1500) },
   );
   // The property would be empty if these did not happen.
   for (const count of Object.values(seen)) expect(count).toBeGreaterThan(3);

@@ -23,7 +23,7 @@ function sample(): Uint8Array {
   tree.put(text('large'), bytes('large '.repeat(200)));
   transaction.root.createBucket(text('inline')).put(text('a'), bytes('b'));
   transaction.root.createBucket(text('empty'));
-  return compactCopy(transaction.root, 9, pageBytes).bytes;
+  return compactCopy(transaction.root, 9, pageBytes).bytes();
 }
 
 /** Where no checksum tells: keys and values, and the sizes of a leaf's last element. 1 for each such byte. */
@@ -82,17 +82,20 @@ it('every flipped bit is detected or harmless', () => {
   expect(silentFlips(sample())).toEqual([]);
 });
 
-it('so it is in pages as bbolt writes them, but for keys and values, which have no checksum there', () => {
-  const file = sample();
-  for (let page = 2; page * pageBytes < file.length;) {
-    page += readPageHeader(file, page * pageBytes).overflow + 1;
-    file.fill(0, page * pageBytes - sealBytes, page * pageBytes);
-  }
-  const unprotected = unprotectedBytes(file);
-  const silent = silentFlips(file);
-  expect(silent.length).toBeGreaterThan(1000 / bitStep);
-  expect(silent.filter(({ byte }) => unprotected[byte] !== 1)).toEqual([]);
-});
+it.runIf(isThorough)(
+  'so it is in pages as bbolt writes them, but for keys and values, which have no checksum there',
+  () => {
+    const file = sample();
+    for (let page = 2; page * pageBytes < file.length;) {
+      page += readPageHeader(file, page * pageBytes).overflow + 1;
+      file.fill(0, page * pageBytes - sealBytes, page * pageBytes);
+    }
+    const unprotected = unprotectedBytes(file);
+    const silent = silentFlips(file);
+    expect(silent.length).toBeGreaterThan(1000 / bitStep);
+    expect(silent.filter(({ byte }) => unprotected[byte] !== 1)).toEqual([]);
+  },
+);
 
 it('a newest meta with any flipped bit under its checksum counts as absent', () => {
   const file = sample();

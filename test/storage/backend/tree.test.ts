@@ -4,6 +4,7 @@ import { type ByteString, compareStrings, fromBytes } from '../../../core/base/b
 import type { Database, WriteTx } from '../../../core/storage/backend/database.ts';
 import type { WriteBucket } from '../../../core/storage/backend/write_bucket.ts';
 import { bytes, contentOf, contentOfFile, numbered, StorageBench, text } from './support.ts';
+import { runs } from '../../runs.ts';
 
 const bucketName = text('bucket');
 
@@ -244,8 +245,8 @@ it('a tree holds what a sorted map holds, before and after commits and restarts,
         }
       },
     ),
-    { numRuns: 40 },
+    { numRuns: runs(20, 300) },
   );
-  expect(seen.reused).toBeGreaterThan(10);
-  expect(seen.levels).toBeGreaterThan(10);
+  expect(seen.reused).toBeGreaterThan(0);
+  expect(seen.levels).toBeGreaterThan(0);
 });

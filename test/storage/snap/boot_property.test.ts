@@ -8,6 +8,7 @@ import { Wal } from '../../../core/storage/wal/wal.ts';
 import type { CrashMode } from '../../../sim/world/disk/faults.ts';
 import { DiskBench } from '../../world/disk/host.ts';
 import { entry, state } from '../wal/support.ts';
+import { runs } from '../../runs.ts';
 import { snapshot } from './support.ts';
 
 type Step =
@@ -197,13 +198,13 @@ function explore(rots: boolean, numRuns: number): Storage['seen'] {
 }
 
 it('boots from a snapshot and the log behind it with all that was acknowledged, whatever a crash leaves', () => {
-  const seen = explore(false, 90);
+  const seen = explore(false, runs(45, 900));
   expect(seen).toMatchObject({ broken: 0, failed: 0 });
   expect(seen.fromSnapshot).toBeGreaterThan(10);
   expect(seen.purged).toBeGreaterThan(10);
 });
 
 it('with rotten bits falls back to an older snapshot or says that the log can not be trusted', () => {
-  const seen = explore(true, 90);
+  const seen = explore(true, runs(45, 900));
   for (const count of Object.values(seen)) expect(count).toBeGreaterThan(0);
 });

@@ -4,6 +4,7 @@ import { DiskError } from '../../../core/ports.ts';
 import { WalError } from '../../../core/storage/wal/record.ts';
 import { walExists } from '../../../core/storage/wal/wal.ts';
 import { type CrashMode, type DiskFaultKind, harmOf } from '../../../sim/world/disk/faults.ts';
+import { runs } from '../../runs.ts';
 import { contentText, type SavePlan, savePlan } from './history.ts';
 import { RecordedLog } from './recorded_log.ts';
 import { directory, type WalBench } from './support.ts';
@@ -208,13 +209,13 @@ function explore(kinds: readonly DiskFaultKind[], numRuns: number): Run['seen'] 
 
 describe('a log on a disk that fails in many ways at once, with crashes', () => {
   it('has all that was acknowledged or says that it can not be trusted, if the disk does not lie', () => {
-    const seen = explore(kindsOf('stops', 'delays'), 180);
+    const seen = explore(kindsOf('stops', 'delays'), runs(90, 2000));
     expect(seen.forgotten).toBe(0);
     for (const name of ['failed', 'errors', 'recovered'] as const) expect(seen[name]).toBeGreaterThan(0);
   });
 
   it('never has anything that was not written, even if the disk lies', () => {
-    const seen = explore(kindsOf('stops', 'delays', 'forgets'), 180);
+    const seen = explore(kindsOf('stops', 'delays', 'forgets'), runs(90, 2000));
     for (const name of ['failed', 'errors', 'recovered', 'forgotten'] as const) {
       expect(seen[name]).toBeGreaterThan(0);
     }

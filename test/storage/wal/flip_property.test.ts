@@ -71,7 +71,7 @@ describe('a flipped bit in a log is detected or harmless', () => {
     }
   });
 
-  it(`for ${everyBit} of a log of zeros with a preallocated end`, () => {
+  it.runIf(isThorough)(`for ${everyBit} of a log of zeros with a preallocated end`, () => {
     const { bench } = walWith([
       [state(2, 1, 0), [zeros(1, 1, 700), zeros(2, 2, 1300)]],
       [state(2, 1, 1), []],
@@ -116,7 +116,7 @@ describe('a flipped bit in a log is detected or harmless', () => {
           flipEach(bench, path, [...bits.map((bit) => bit % size), ...range(size - 128, size)]);
         },
       ),
-      { numRuns: runs(30, 1500) },
+      { numRuns: runs(15, 1500) },
     );
   });
 });

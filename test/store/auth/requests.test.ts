@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { ClientRequest, RequestKind } from '../../../core/api/rpcs.ts';
+import { type ClientRequest, type RequestKind, requestKinds, rpcs } from '../../../core/api/rpcs.ts';
 import { checkAuth } from '../../../core/server/apply_auth.ts';
 import { AuthBench, done, permission, text } from './support.ts';
 
@@ -16,17 +16,7 @@ function bare(kind: RequestKind): ClientRequest {
 }
 
 describe('who may ask for what', () => {
-  const forRoot: readonly RequestKind[] = [
-    ...(['auth_enable', 'auth_disable', 'user_add', 'user_delete', 'user_list'] as const),
-    ...(['user_change_password', 'user_grant_role', 'user_revoke_role'] as const),
-    ...(['role_add', 'role_delete', 'role_list', 'role_grant_permission', 'role_revoke_permission'] as const),
-    ...(['member_add', 'member_remove', 'member_update', 'member_promote'] as const),
-    ...(['defragment', 'hash', 'hash_kv'] as const),
-  ];
-  const forAll: readonly RequestKind[] = [
-    ...(['authenticate', 'compact', 'lease_grant', 'lease_keep_alive', 'lease_leases'] as const),
-    ...(['lease_time_to_live', 'member_list', 'alarm', 'status', 'move_leader'] as const),
-  ];
+  const forRoot = requestKinds.filter((kind) => rpcs[kind].needs === 'root');
 
   it.each(forRoot)('%s: root', (kind) => {
     const made = bench();
@@ -41,10 +31,6 @@ describe('who may ask for what', () => {
     expect(checkAuth(made.auth, { username: text('root'), revision: 1 }, bare(kind), () => [])).toBe(null);
     done(made.auth.disable());
     expect(checkAuth(made.auth, null, bare(kind), () => [])).toBe(null);
-  });
-
-  it.each(forAll)('%s: everybody', (kind) => {
-    expect(checkAuth(bench().auth, null, bare(kind), () => [text('secret')])).toBe(null);
   });
 
   it('users and roles: their own', () => {

@@ -1,10 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { grpcCodes } from '../../../core/api/errors.ts';
 import { type AuthRequest, isAuthRequest } from '../../../core/api/rpcs.ts';
-import { type ByteString, toBytes } from '../../../core/base/bytes.ts';
+import { type ByteString, emptyByteString, toBytes } from '../../../core/base/bytes.ts';
 import { applyAuthRequest, withHashedPassword } from '../../../core/server/apply_auth.ts';
 import { Buckets } from '../../../core/storage/backend/bucket_names.ts';
 import { authErrors } from '../../../core/store/auth/errors.ts';
+import { accessOf } from '../../../core/store/auth/permissions.ts';
 import { decodeRole, decodeUser, encodeRole, encodeUser } from '../../../core/store/auth/records.ts';
 import { unprotectedHasher } from '../../../core/store/auth/tokens.ts';
 import { StorageBench } from '../../storage/backend/support.ts';
@@ -48,8 +49,14 @@ describe('records', () => {
     ]);
   });
 
-  it('of no known permission type are refused', () => {
-    expect(() => decodeRole(bytesOf('0a017212020803'))).toThrow('permType: expected 0 to 2, found 3');
+  it('of no known permission type are kept, and permit nothing', () => {
+    const role = decodeRole(bytesOf('0a0172120508031201 6b'.replace(' ', '')));
+    expect(role.keyPermission).toEqual([{ permType: 3, key: 'k', range_end: '' }]);
+    expect(hexOf(encodeRole(role))).toBe('0a01721205080312016b');
+    const reader = { name: text('u'), password: text(''), roles: [text('r')], options: null };
+    const { read, write } = accessOf(reader, () => role);
+    const key = { low: text('k'), high: text('k\0') };
+    expect([read.contains(key), write.contains(key)]).toEqual([false, false]);
   });
 });
 
@@ -118,8 +125,6 @@ describe('the store', () => {
       auth.roleDelete(text('root')),
       auth.roleGrantPermission(text('nothing'), permission('READ', 'a')),
       auth.roleGrantPermission(text('ann-role'), null),
-      auth.roleGrantPermission(text('ann-role'), permission('READ', '')),
-      auth.roleGrantPermission(text('ann-role'), permission('READ', 'b', 'a')),
       auth.roleRevokePermission(text('nothing'), text('a'), text('')),
       auth.roleRevokePermission(text('ann-role'), text('a'), text('b')),
       errorOf(auth.userGet(text('bob'))),
@@ -142,8 +147,6 @@ describe('the store', () => {
       'invalidAuthManagement',
       'roleNotFound',
       'permissionNotGiven',
-      'invalidAuthManagement',
-      'invalidAuthManagement',
       'roleNotFound',
       'permissionNotGranted',
       'userNotFound',
@@ -243,7 +246,11 @@ describe('errors', () => {
 
 describe('requests', () => {
   const run = (bench: AuthBench, request: AuthRequest): unknown =>
-    applyAuthRequest(bench.auth, withHashedPassword(bench.auth, request), 5);
+    applyAuthRequest(
+      bench.auth,
+      withHashedPassword(bench.auth, request, () => emptyByteString),
+      5,
+    );
 
   it('each does what its name says', () => {
     const bench = new AuthBench();
@@ -313,20 +320,25 @@ describe('requests', () => {
   it('a password never goes into the log; one that does is hashed when it is applied', () => {
     const bench = new AuthBench();
     const add: AuthRequest = { kind: 'user_add', user_add: { name: text('a'), password: text('secret') } };
-    const proposed = withHashedPassword(bench.auth, add);
+    const proposed = withHashedPassword(bench.auth, add, () => emptyByteString);
     expect(proposed).toEqual({
       kind: 'user_add',
       user_add: { name: 'a', hashedPassword: btoa(unprotectedHasher.hash(text('secret'))) },
     });
-    const without = withHashedPassword(bench.auth, {
-      kind: 'user_add',
-      user_add: { name: text('c'), password: text('secret'), options: { no_password: true } },
+    // An etcd 3.4 among the members looks for nothing else.
+    expect(withHashedPassword(bench.auth, add, (password) => password)).toMatchObject({
+      user_add: { password: 'secret' },
     });
+    const withoutPassword = { name: text('c'), password: text('secret'), options: { no_password: true } };
+    const without = withHashedPassword(
+      bench.auth,
+      { kind: 'user_add', user_add: withoutPassword },
+      () => emptyByteString,
+    );
     expect(without).toEqual({ kind: 'user_add', user_add: { name: 'c', options: { no_password: true } } });
-    const change = withHashedPassword(bench.auth, {
-      kind: 'user_change_password',
-      user_change_password: { name: text('a'), password: text('secret') },
-    });
+    const other = { name: text('a'), password: text('secret') };
+    const changing = { kind: 'user_change_password', user_change_password: other } as const;
+    const change = withHashedPassword(bench.auth, changing, () => emptyByteString);
     expect(JSON.stringify(change)).not.toContain('"secret"');
     bench.enable();
     for (const request of [proposed, without]) applyAuthRequest(bench.auth, request, 5);

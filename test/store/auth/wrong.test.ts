@@ -342,7 +342,8 @@ describe('requests: everything in them is checked (CVE-2026-33343)', () => {
       [2n, [text('w1'), text('a')]],
       [3n, [text('r')]],
     ]);
-    const keysOf = (lease: bigint): readonly ReturnType<typeof text>[] => attached.get(lease) ?? [];
+    const keysOf = (lease: bigint | null): readonly ReturnType<typeof text>[] =>
+      attached.get(lease ?? 0n) ?? [];
     const asWriter = (request: Parameters<typeof checkAuth>[2]): string | null =>
       checkAuth(made.auth, made.as('writer'), request, keysOf);
     for (const wrap of [(op: RequestOp) => op, (op: RequestOp) => txn({ failure: [op] })]) {

@@ -41,6 +41,22 @@ describe('a write transaction and the backend', () => {
     expect([bench.store.range(everything).count, leaseThere()]).toEqual([1, true]);
   });
 
+  it('stores what another store has put at that revision only if it puts the very same', () => {
+    const puts = [
+      { key: text('a'), value: text('1'), lease: 0n },
+      { key: text('a'), value: text('2'), lease: 0n },
+      { key: text('b'), value: text('2'), lease: 0n },
+      { key: text('b'), value: text('2'), lease: 7n },
+    ];
+    for (const pair of [...puts, ...puts]) {
+      const bench = new StoreBench();
+      const txn = bench.store.write();
+      txn.put(pair.key, pair.value, pair.lease);
+      txn.end();
+      expect(bench.reopen().range(everything).kvs).toMatchObject([pair]);
+    }
+  });
+
   it('without changes leaves the revision, yet its entry counts as applied', () => {
     const index = new ConsistentIndex();
     const store = MvccStore.open(new StorageBench().backend(index));

@@ -55,16 +55,16 @@ describe('the v2 store in a snapshot', () => {
     expect(again.get('/ü<&>')).not.toContain('ttl');
   });
 
-  it('a byte that is not UTF-8 becomes U+FFFD, as with etcd', () => {
+  it('a byte that is not UTF-8 is U+FFFD, as it will be with etcd, and so it is before', () => {
     const bench = new Bench();
     bench.put('/a', '', {
       val: 'a\xff\xc0\xaf\xe2\x82|\xed\xa0\x80|\xf4\x90\x80\x80|\xc3\xbc' as ByteString,
     });
     const data = fromBytes(bench.store.save());
-    const bad = (count: number) => '\\ufffd'.repeat(count);
+    const bad = (count: number) => '\xef\xbf\xbd'.repeat(count);
     expect(data).toContain(`"Value":"a${bad(5)}|${bad(3)}|${bad(4)}|\xc3\xbc"`);
-    const again = recovered(bench.saved());
-    expect(again.get('/a')).toContain(`"value":"a${'\ufffd'.repeat(5)}|`);
+    for (const each of [bench, recovered(bench.saved())])
+      expect(each.get('/a')).toContain(`"value":"a${'\ufffd'.repeat(5)}|`);
   });
 
   it('a history that went round keeps its places', () => {

@@ -36,6 +36,24 @@ describe('operations of the v2 store', () => {
     expect(bench.store.currentIndex).toBe(3);
   });
 
+  it('take directories in directories, however deep, and so do snapshots', () => {
+    const bench = new Bench();
+    const path = '/a'.repeat(2500);
+    const event = bench.put(path, 'x');
+    const listed = bench.apply('QGET', '/a', '', { recursive: true });
+    expect(listed.length).toBeGreaterThan(2500 * 2500);
+    expect(listed.match(/"nodes"/g)).toHaveLength(2499);
+    const copy = new V2Store();
+    copy.recovery(bench.store.save());
+    expect(Buffer.compare(copy.save(), bench.store.save())).toBe(0);
+    expect(eventJson(copy.get(bytes(`/1${path}`), true, 0n)) === event.replace('set', 'get')).toBe(true);
+    const watcher = bench.store.watch(bytes(`/1${path}`), { recursive: false, stream: false, sinceIndex: 0 });
+    bench.apply('DELETE', '/a', '', { recursive: true });
+    expect(watcher.take()?.action).toBe('delete');
+    const whole = bench.store.get(bytes('/'), true, 0n);
+    expect(withoutPrefix(whole, bytes('/1')).node.nodes).toHaveLength(2);
+  });
+
   it('100 names the first part of the path that is missing', () => {
     const bench = new Bench();
     const error = '{"errorCode":100,"message":"Key not found","cause":"/1/a","index":0}';

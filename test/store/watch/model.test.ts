@@ -6,6 +6,7 @@ import { noWatchId } from '../../../core/store/watch/messages.ts';
 import type { WatchLimits, WatchStream } from '../../../core/store/watch/watch_stream.ts';
 import { History, WatcherOracle } from './oracle.ts';
 import { type Change, responseText, text, WatchBench } from './support.ts';
+import { runs } from '../../runs.ts';
 
 type Step =
   | { readonly kind: 'txn'; readonly changes: readonly Change[] }
@@ -252,7 +253,7 @@ describe('watching against the whole history', () => {
           for (const key of Object.keys(seen) as (keyof typeof seen)[]) seen[key] += world.seen[key];
         },
       ),
-      { numRuns: 150 },
+      { numRuns: runs(60, 1500) },
     );
     // Sometimes is checked, too.
     for (const [what, count] of Object.entries(seen)) expect(count, what).toBeGreaterThan(20);

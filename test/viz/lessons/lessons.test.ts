@@ -2,12 +2,11 @@ import { describe, expect, it } from 'vitest';
 import { isBugId } from '../../../core/bugs.ts';
 import { findScenario } from '../../../scenarios/catalogue.ts';
 import { lessons } from '../../../viz/lessons/all_lessons.ts';
-import { election } from '../../../viz/lessons/election.ts';
-import { leaseExpiry } from '../../../viz/lessons/lease_expiry.ts';
-import { itself, LessonError, walk } from '../../../viz/lessons/lesson.ts';
-import { replication } from '../../../viz/lessons/replication.ts';
-import { splitVote } from '../../../viz/lessons/split_vote.ts';
-import { watchResume } from '../../../viz/lessons/watch_resume.ts';
+import { election, splitVote } from '../../../viz/lessons/elections.ts';
+import { leaseExpiry } from '../../../viz/lessons/clients.ts';
+import { itself, LessonError, walk, choiceOrder } from '../../../viz/lessons/lesson.ts';
+import { replication } from '../../../viz/lessons/log.ts';
+import { watchResume } from '../../../viz/lessons/watches.ts';
 import { checkEnd, checkLesson } from './check_lesson.ts';
 import { madeRuns } from './made_runs.ts';
 
@@ -15,9 +14,9 @@ import { madeRuns } from './made_runs.ts';
 const short = [election, replication, splitVote, watchResume, leaseExpiry];
 
 describe('lessons', () => {
-  it('are thirteen, each with a name of its own, on scenarios and bugs that exist', () => {
-    expect(lessons).toHaveLength(13);
-    expect(new Set(lessons.map(({ id }) => id)).size).toBe(13);
+  it('are seventeen, each with a name of its own, on scenarios and bugs that exist', () => {
+    expect(lessons).toHaveLength(17);
+    expect(new Set(lessons.map(({ id }) => id)).size).toBe(17);
     for (const { runs } of lessons) {
       for (const { scenario, bugs = [] } of runs) {
         expect(findScenario(scenario), scenario).toBeDefined();
@@ -69,4 +68,12 @@ describe('lessons', () => {
     );
     expect(twice[1]?.at).toBe((twice[0]?.shown ?? 0) + 1);
   });
+});
+
+it('no letter is the right answer to half of the questions', () => {
+  const letters = lessons.flatMap(({ steps }) =>
+    steps.map((step) => choiceOrder(step).indexOf(step.question.right)),
+  );
+  for (const letter of [0, 1, 2])
+    expect(letters.filter((each) => each === letter).length).toBeLessThan(letters.length / 2);
 });

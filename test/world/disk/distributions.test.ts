@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { drawMode } from '../../../sim/world/disk/disk.ts';
 import { RandomStream } from '../../../sim/world/random.ts';
 import { DiskBench } from './host.ts';
+import { isThorough } from '../../runs.ts';
 
 const draws = 100_000;
 const sectors = 8;
@@ -41,29 +42,32 @@ it('syncs take their minimum and an exponential part with the mean', () => {
   expect(long / draws).toBeCloseTo(Math.exp(-2), 2);
 });
 
-it('write errors, flipped bits, misdirected sectors and stale reads come as often as told', () => {
-  const bench = written();
-  const { faults } = bench.disk;
-  faults.writeErrorPer10k = 300;
-  faults.bitRotPer10k = 200;
-  faults.misdirectPer10k = 500;
-  faults.staleReadPer10k = 700;
-  for (let i = 0; i < draws; i++) {
-    bench.write('a', 512 * (i % sectors), 'y');
-    bench.disk.sync('a', 1);
-    bench.completeOne();
-    bench.disk.read('a', 0, 512);
-  }
-  const found = (fault: string): number =>
-    bench.host.lines.filter((line) => line === `fault ${fault} a`).length;
-  expectShare(found('write error'), draws, 0.03);
-  expectShare(found('bit rot'), draws, 0.02);
-  expectShare(found('stale read'), draws, 0.07);
-  // Of syncs that had something to write; one in eight goes where it belongs by chance.
-  expectShare(found('misdirected write'), draws - found('write error'), (0.05 * (sectors - 1)) / sectors);
-});
+it.runIf(isThorough)(
+  'write errors, flipped bits, misdirected sectors and stale reads come as often as told',
+  () => {
+    const bench = written();
+    const { faults } = bench.disk;
+    faults.writeErrorPer10k = 300;
+    faults.bitRotPer10k = 200;
+    faults.misdirectPer10k = 500;
+    faults.staleReadPer10k = 700;
+    for (let i = 0; i < draws; i++) {
+      bench.write('a', 512 * (i % sectors), 'y');
+      bench.disk.sync('a', 1);
+      bench.completeOne();
+      bench.disk.read('a', 0, 512);
+    }
+    const found = (fault: string): number =>
+      bench.host.lines.filter((line) => line === `fault ${fault} a`).length;
+    expectShare(found('write error'), draws, 0.03);
+    expectShare(found('bit rot'), draws, 0.02);
+    expectShare(found('stale read'), draws, 0.07);
+    // Of syncs that had something to write; one in eight goes where it belongs by chance.
+    expectShare(found('misdirected write'), draws - found('write error'), (0.05 * (sectors - 1)) / sectors);
+  },
+);
 
-it('a power loss keeps all or loses all with a quarter each, else tears: every sector by itself with a half', () => {
+it('a power loss keeps all or loses all with a quarter each, else tears: a third of the files whole, else every sector by itself', () => {
   const random = new RandomStream('modes');
   const modes = { keep: 0, drop: 0, tear: 0, random: 0 };
   for (let i = 0; i < draws; i++) modes[drawMode(random)]++;
@@ -86,6 +90,6 @@ it('a power loss keeps all or loses all with a quarter each, else tears: every s
     both += Number(isKept[0] === true && isKept[1] === true);
   }
   for (const count of kept) expectShare(count, crashes, 0.5);
-  // Independent of each other.
-  expectShare(both, crashes, 0.25);
+  // Both of a file that is kept whole; of the others, independent of each other.
+  expectShare(both, crashes, 1 / 6 + (2 / 3) * 0.25);
 });

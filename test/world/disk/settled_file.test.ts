@@ -1,15 +1,32 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { crc32c } from '../../../core/base/bytes.ts';
 import { VirtualFile } from '../../../sim/world/disk/files.ts';
 import { RandomStream } from '../../../sim/world/random.ts';
+import { runs } from '../../runs.ts';
 
-type Step = readonly [kind: number, offset: number, length: number];
+type Step = readonly [kind: number, offset: number, length: number, isSeen: boolean];
 
 const counts = () => ({ kept: 0, dropped: 0 });
 
-/** One step on a file; what can be seen of it afterwards. */
-function after(file: VirtualFile, [kind, offset, length]: Step, seed: number): unknown {
+const sectors = 40;
+
+/** A database's pages: whole blocks. */
+function pages(
+  offset: number,
+  length: number,
+  seed: number,
+): { readonly at: number; readonly bytes: Uint8Array } {
+  const pageBytes = 4096 >> (seed % 5 === 4 ? length % 4 : 0);
+  const bytes = Uint8Array.from({ length: pageBytes * (1 + (length % 2)) }, (_, i) => (i + seed) % 251);
+  return { at: pageBytes * (offset % 4), bytes };
+}
+
+/** One step on a file. */
+function take(file: VirtualFile, [kind, offset, length]: Step, seed: number, onDemand: boolean): void {
+  const { at, bytes } = pages(offset, length, seed);
   if (kind === 0) file.write(offset, new Uint8Array(length).fill(1 + (seed % 250)));
+  else if (kind >= 8) file.write(at, onDemand ? { length: bytes.length, bytes: () => bytes } : bytes);
   else if (kind === 1) file.truncate(offset);
   else if (kind === 2) file.harden(file.takeDirty(), file.size);
   else if (kind === 3) file.crashDropping(counts());
@@ -17,21 +34,28 @@ function after(file: VirtualFile, [kind, offset, length]: Step, seed: number): u
   else if (kind === 5) file.setPlatterSector(offset >> 9, new Uint8Array(512).fill(7));
   else if (kind === 6) file.evict(offset >> 9);
   else file.takeDirty();
-  const sectors = Array.from({ length: 20 }, (_, sector) => file.platterSector(sector).join(''));
-  return [file.size, file.platterSize, file.read(0, 10_000).join(''), sectors.join('|')];
 }
 
-it('a file that was settled in between is the same file', () => {
-  const step = fc.tuple(fc.nat(7), fc.nat(9000), fc.nat(1500));
+/** What can be seen of a file. */
+function look(file: VirtualFile): readonly number[] {
+  const platter = Array.from({ length: sectors }, (_, sector) => crc32c(0, file.platterSector(sector)));
+  return [file.size, file.platterSize, crc32c(0, file.read(0, 512 * sectors)), ...platter];
+}
+
+it('a file that was settled in between, and whose pages are made when they are looked at, is the same file', () => {
+  const step = fc.tuple(fc.nat(11), fc.nat(9000), fc.nat(1500), fc.boolean());
   fc.assert(
     fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
       const [plain, settled] = [new VirtualFile(), new VirtualFile()];
       for (const [at, each] of steps.entries()) {
         settled.settle();
-        expect(after(settled, each, at)).toEqual(after(plain, each, at));
+        take(plain, each, at, false);
+        take(settled, each, at, true);
+        if (each[3]) expect(look(settled)).toEqual(look(plain));
       }
+      expect(look(settled)).toEqual(look(plain));
     }),
-    { numRuns: 150 },
+    { numRuns: runs(50, 600) },
   );
 });
 
@@ -40,11 +64,13 @@ it('a settled file has one copy of what was synced', () => {
   file.write(0, new Uint8Array(100_000).fill(3));
   file.harden(file.takeDirty(), file.size);
   file.write(100_000, new Uint8Array(600).fill(4));
-  const bytes = (): number =>
-    Object.values(file).reduce<number>(
-      (sum, each) => sum + (each instanceof Uint8Array ? each.length : 0),
-      0,
-    );
+  const bytesIn = (value: unknown): number => {
+    if (value instanceof Uint8Array) return value.length;
+    return typeof value === 'object' && value !== null
+      ? Object.values(value).reduce<number>((sum, each) => sum + bytesIn(each), 0)
+      : 0;
+  };
+  const bytes = (): number => bytesIn(file);
   const before = bytes();
   file.settle();
   expect(before - bytes()).toBe(100_000);

@@ -111,6 +111,24 @@ describe('page cache', () => {
     expect(fork.text('a')).toBe('ab');
   });
 
+  it('syncs each file on its own: what was written last may be durable first, but never within a file', () => {
+    let overtaken = 0;
+    for (let seed = 0; seed < 50; seed++) {
+      const bench = new DiskBench(String(seed));
+      for (const [i, path] of ['a', 'b', 'a', 'b'].entries()) {
+        bench.write(path, i, 'x');
+        bench.disk.sync(path, i);
+      }
+      bench.host.scheduled.sort((one, two) => one.atNs - two.atNs || one.id - two.id);
+      const done = bench.completeAll().map(({ token }) => token);
+      expect(done.filter((token) => token % 2 === 0)).toEqual([0, 2]);
+      expect(done.filter((token) => token % 2 === 1)).toEqual([1, 3]);
+      if (done[0] === 1) overtaken++;
+    }
+    expect(overtaken).toBeGreaterThan(5);
+    expect(overtaken).toBeLessThan(45);
+  });
+
   it('does not let a truncate spoil what a sync under way has promised', () => {
     const bench = new DiskBench();
     bench.write('a', 0, 'abcdef');

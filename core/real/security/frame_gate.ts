@@ -1,0 +1,121 @@
+/**
+ * Keeps frames of a wrong size from Node's HTTP/2. Before nghttp2 1.68.1, and so in Node.js 20, such a frame behind one that ends the session fails
+ * an assertion in C: the process is gone, and nothing can catch that (CVE-2026-27135).
+ *
+ *     socket  ->  gate: reads the nine bytes before each frame  ->  node:http2, gRPC
+ *
+ * No client sends such a frame, so its connection is closed. The gate costs time; where Node has the mended library there is none.
+ */
+import type { Socket } from 'node:net';
+import { Duplex } from 'node:stream';
+
+export const prefaceBytes = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'.length;
+/** HTTP/2 frames: 24 bits of length, type, flags, 32 bits of stream. */
+export const frameHeaderBytes = 9;
+export const FrameType = {
+  headers: 1,
+  priority: 2,
+  reset: 3,
+  settings: 4,
+  pushPromise: 5,
+  ping: 6,
+  goAway: 7,
+  windowUpdate: 8,
+  altSvc: 10,
+  priorityUpdate: 16,
+} as const;
+export const acknowledged = 0x01;
+export const padded = 0x08;
+export const withPriority = 0x20;
+
+/** RFC 9113, section 6; RFC 7838; RFC 9218. */
+function fits(type: number, flags: number, length: number): boolean {
+  switch (type) {
+    case FrameType.headers:
+      return length >= (flags & padded ? 1 : 0) + (flags & withPriority ? 5 : 0);
+    case FrameType.priority:
+      return length === 5;
+    case FrameType.reset:
+    case FrameType.windowUpdate:
+      return length === 4;
+    case FrameType.settings:
+      return flags & acknowledged ? length === 0 : length % 6 === 0;
+    case FrameType.ping:
+      return length === 8;
+    case FrameType.goAway:
+      return length >= 8;
+    case FrameType.priorityUpdate:
+      return length >= 4;
+    default:
+      // Only servers send these.
+      return type !== FrameType.pushPromise && type !== FrameType.altSvc;
+  }
+}
+
+const [major = 0, minor = 0, patch = 0] = (process.versions['nghttp2'] ?? '').split('.').map(Number);
+const isMended = (major - 1 || minor - 68 || patch - 1) >= 0;
+
+/** What gRPC is to be given for a connection of which nothing was read yet. */
+export function gated(socket: Socket): Duplex {
+  return isMended ? socket : new FrameGate(socket);
+}
+
+/** The connection of a call that came through a gate: gRPC knows neither its address nor its certificate, and has no public way to its stream. */
+export function gatedSocketOf(call: object): Socket | null {
+  const way = ['call', 'stream', 'session', 'socket', 'stream'];
+  const gate = way.reduce<unknown>(
+    (holder, name) => (holder as Record<string, unknown> | undefined)?.[name],
+    call,
+  );
+  return gate instanceof FrameGate ? gate.socket : null;
+}
+
+class FrameGate extends Duplex {
+  readonly socket: Socket;
+  private readonly header = Buffer.alloc(frameHeaderBytes);
+  private filled = 0;
+  private bytesToHeader = prefaceBytes;
+
+  constructor(socket: Socket) {
+    super();
+    this.socket = socket;
+    socket.on('data', (bytes: Buffer) => {
+      if (!this.allFit(bytes)) socket.destroy();
+      else if (!this.push(bytes)) socket.pause();
+    });
+    socket.on('close', () => this.destroy());
+  }
+
+  private allFit(bytes: Buffer): boolean {
+    const { header } = this;
+    let at = this.bytesToHeader;
+    while (at < bytes.length) {
+      header[this.filled++] = bytes[at++] as number;
+      if (this.filled < frameHeaderBytes) continue;
+      const length = header.readUIntBE(0, 3);
+      if (!fits(header[3] as number, header[4] as number, length)) return false;
+      this.filled = 0;
+      at += length;
+    }
+    this.bytesToHeader = at - bytes.length;
+    return true;
+  }
+
+  override _read(): void {
+    this.socket.resume();
+  }
+
+  /** A write that fails closes the socket, which is told above. */
+  override _writev(chunks: readonly { readonly chunk: Buffer }[], done: () => void): void {
+    this.socket.write(Buffer.concat(chunks.map(({ chunk }) => chunk)), () => done());
+  }
+
+  override _final(done: () => void): void {
+    this.socket.end(() => done());
+  }
+
+  override _destroy(_error: Error | null, done: () => void): void {
+    this.socket.destroy();
+    done();
+  }
+}

@@ -1,0 +1,13 @@
+# A worker of a fleet (docs/FLEET.md). From the repository's root: docker build -f deploy/Dockerfile -t detcd-fleet .
+FROM node:24-slim AS build
+WORKDIR /source
+COPY . .
+RUN npm run build && npm pack
+
+FROM node:24-slim
+WORKDIR /fleet
+COPY --from=build /source/detcd-*.tgz detcd.tgz
+RUN npm install --ignore-scripts ./detcd.tgz pg@8 pg-boss@10 tar@7 rolldown@1
+USER 1000
+ENTRYPOINT ["node", "node_modules/detcd/bin/detcd.mjs", "fleet"]
+CMD ["work"]

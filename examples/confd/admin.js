@@ -1,0 +1,11 @@
+// Whoever changes the keys, in the test.
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Etcd3 } from 'etcd3';
+
+const etcd = new Etcd3({ hosts: process.env.ETCD ?? 'localhost:2379' });
+
+for (const port of [80, 'eighty', 81, 81, 82, '', 83]) {
+  await etcd.put('/app/port').value(port);
+  await sleep(1500);
+}
+etcd.close();

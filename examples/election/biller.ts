@@ -1,0 +1,16 @@
+// Only the leader charges. But it is the last to hear that it leads no more, and may end between a charge and its record.
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Etcd3 } from 'etcd3';
+
+const etcd = new Etcd3({ hosts: process.env.ETCD ?? 'localhost:2379' });
+
+const campaign = etcd.election('biller', 2).campaign(process.env.HOSTNAME ?? 'me');
+campaign.on('error', () => process.exit(1));
+await campaign.wait();
+
+for (;;) {
+  const invoice = ((await etcd.get('charged').number()) ?? 0) + 1;
+  await sleep(300); // the payment provider takes its time
+  console.log('charged', { invoice });
+  await etcd.put('charged').value(invoice);
+}

@@ -1,0 +1,14 @@
+// Reads its configuration, then watches it. What changes in between is missed, unless the watch begins where the read ended.
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Etcd3 } from 'etcd3';
+
+const etcd = new Etcd3({ hosts: process.env.ETCD ?? 'localhost:2379' });
+const use = (value?: Buffer) => console.log('configured', { value: value?.toString() });
+
+const { kvs, header } = await etcd.get('config').exec();
+use(kvs[0]?.value);
+await sleep(200); // it opens its pools, warms its caches
+
+const watch = etcd.watch().key('config');
+if (process.env.FROM_REVISION) watch.startRevision(String(BigInt(header.revision) + 1n));
+(await watch.create()).on('put', ({ value }) => use(value));

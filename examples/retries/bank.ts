@@ -1,0 +1,17 @@
+// With a key it knows an order that comes again, also after a loss of power.
+import { existsSync, writeFileSync } from 'node:fs';
+import express from 'express';
+import pino from 'pino';
+
+const log = pino();
+express()
+  .post('/payments', express.json(), (request, response) => {
+    const key = request.get('idempotency-key');
+    const receipt = key && `/data/${encodeURIComponent(key)}.paid`;
+    if (!receipt || !existsSync(receipt)) {
+      if (receipt) writeFileSync(receipt, '', { flush: true });
+      log.info({ order: request.body.order }, 'paid');
+    }
+    response.sendStatus(201);
+  })
+  .listen(80);

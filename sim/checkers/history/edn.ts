@@ -1,0 +1,313 @@
+/**
+ * Reads EDN, Clojure's data, in all the forms in which histories come: a value behind the other or all in one vector or list, with comments, `#_`
+ * before what does not count, records with their tag, sets. JSON is read as EDN whose colons are white space, so that both keep to the same
+ * bounds, and whatever reads one reads the other.
+ */
+import { nestingMax } from '../../../core/limits.ts';
+import { endOfString } from '../../../sim/trace/outside.ts';
+import { excerpt, HistoryFormatError } from './file_reading.ts';
+
+/** Keywords and symbols are texts with their colon, lists, vectors and sets are arrays. */
+export type Edn =
+  null | boolean | number | string | { readonly text: string } | readonly Edn[] | ReadonlyMap<string, Edn>;
+
+/** As it stood in the file, more or less. */
+export function asWritten(value: Edn): string {
+  if (value === null) return 'nil';
+  if (typeof value !== 'object') return String(value);
+  if ('text' in value) return JSON.stringify(value.text);
+  if (value instanceof Map)
+    return `{${[...(value as ReadonlyMap<string, Edn>)].map(([key, each]) => `${key} ${asWritten(each)}`).join(', ')}}`;
+  return `[${(value as readonly Edn[]).map(asWritten).join(' ')}]`;
+}
+
+/** As a name: of a key, of a value that is only compared. */
+export function textOf(value: Edn): string {
+  if (value === null || typeof value !== 'object') return String(value);
+  if ('text' in value) return value.text;
+  const parts: readonly Edn[] = [...value];
+  return parts.map((part) => (part === null ? '' : textOf(part))).join(',');
+}
+
+/** Reads one value. Throws HistoryFormatError. */
+export function parseEdn(line: number, text: string): Edn {
+  const [value] = parseEdnValues(line, text, 1);
+  return value as Edn;
+}
+
+/** Reads the values that stand one behind the other, so many of them at most. */
+export function parseEdnValues(line: number, text: string, valuesMax: number): Edn[] {
+  const reader = new EdnReader(line, text, 'the end of the line');
+  const values: Edn[] = [];
+  do values.push(reader.value());
+  while (!reader.isAtEnd() && values.length < valuesMax);
+  reader.end();
+  return values;
+}
+
+/** Calls back with every value of a file and the line in which it begins; those of one vector or list that holds them all. */
+export function visitEdn(text: string, visitor: (value: Edn, line: number) => void, isJson = false): void {
+  const reader = new EdnReader(1, text, 'the end of the file', isJson);
+  const isInOne = reader.open();
+  while (!reader.isAtEnd()) {
+    if (isInOne && reader.close()) return reader.end();
+    const { line } = reader;
+    visitor(reader.value(), line);
+  }
+  if (isInOne) reader.fail('the end of the vector');
+}
+
+/** What a file holds if it begins with a map, be it in a list of all and behind comments: EDN, JSON or something else. */
+export function mapsIn(text: string): 'EDN' | 'JSON' | null {
+  try {
+    const reader = new EdnReader(1, text, 'the end of the file');
+    reader.open();
+    const first = /^(?:#[\w.-]+\s*)?\{\s*([:"])/.exec(reader.upcoming())?.[1];
+    return first === undefined ? null : first === ':' ? 'EDN' : 'JSON';
+  } catch (error) {
+    // What `#_` leaves out has to be whole, too.
+    if (error instanceof HistoryFormatError) return null;
+    throw error;
+  }
+}
+
+const closing: Readonly<Record<string, string>> = { '[': ']', '(': ')', '{': '}' };
+/** A character may be a bracket: `\(`. */
+const word = /\\\S[^\s,()[\]{}";]*|[^\s,()[\]{}";]+/y;
+const tag = /#[\w./-]*/y;
+/** White space, commas, comments. */
+const space = /(?:[\s,]|;[^\n]*)+/y;
+const jsonSpace = /[\s,:]+/y;
+
+/**
+ * A list as it was last read, without its brackets, and where each of its items ends. Histories of lists show the same beginning over and over:
+ * it is compared, which costs next to nothing, and not read again.
+ */
+interface GrownList {
+  text: string;
+  readonly ends: number[];
+  readonly items: number[];
+}
+
+function isDigit(code: number): boolean {
+  return code >= 48 && code <= 57;
+}
+
+/** The place of a number in a sorted list, or -1. */
+function placeOf(sorted: readonly number[], wanted: number): number {
+  let [low, high] = [0, sorted.length - 1];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if ((sorted[middle] as number) < wanted) low = middle + 1;
+    else high = middle;
+  }
+  return sorted[low] === wanted ? low : -1;
+}
+
+class EdnReader {
+  /** Of the next value, once what is before it has been passed over. */
+  line: number;
+  private readonly text: string;
+  private readonly endOfText: string;
+  private readonly isJson: boolean;
+  /** What may begin something that is no value. */
+  private readonly passedOver: string;
+  private at = 0;
+  private depth = 0;
+  /** By what stands before them, as a key does in `[:r 5 [1 2 3]]`. */
+  private readonly grown = new Map<Edn, GrownList>();
+
+  constructor(line: number, text: string, endOfText: string, isJson = false) {
+    this.line = line;
+    this.text = text;
+    this.endOfText = endOfText;
+    this.isJson = isJson;
+    this.passedOver = isJson ? ',:' : ',;#';
+  }
+
+  fail(expected: string): never {
+    const rest = this.text.slice(this.at, this.at + 200);
+    throw new HistoryFormatError(this.line, expected, rest === '' ? this.endOfText : excerpt(rest));
+  }
+
+  private skip(): string {
+    // Most often there is one blank, or none.
+    if (this.text[this.at] === ' ') this.at++;
+    const next = this.text[this.at] ?? '';
+    return next > ' ' && !this.passedOver.includes(next) && next < '\x7F' ? next : this.skipAll();
+  }
+
+  private skipAll(): string {
+    const skipped = this.match(this.isJson ? jsonSpace : space) ?? '';
+    for (let at = skipped.indexOf('\n'); at >= 0; at = skipped.indexOf('\n', at + 1)) this.line++;
+    if (!this.text.startsWith('#_', this.at)) return this.text[this.at] ?? '';
+    // What follows does not count.
+    this.at += 2;
+    if (++this.depth > nestingMax) this.fail(`at most ${nestingMax} levels`);
+    this.value();
+    this.depth--;
+    return this.skipAll();
+  }
+
+  private match(pattern: RegExp): string | null {
+    pattern.lastIndex = this.at;
+    const found = pattern.exec(this.text)?.[0] ?? null;
+    this.at += found?.length ?? 0;
+    return found;
+  }
+
+  /** The next characters, for a look ahead. */
+  upcoming(): string {
+    this.skip();
+    return this.text.slice(this.at, this.at + 200);
+  }
+
+  isAtEnd(): boolean {
+    return this.skip() === '';
+  }
+
+  end(): void {
+    if (!this.isAtEnd()) this.fail(this.endOfText);
+  }
+
+  /** Enters a vector or list. */
+  open(): boolean {
+    const isOpen = ['[', '('].includes(this.skip());
+    if (isOpen) this.at++;
+    return isOpen;
+  }
+
+  close(): boolean {
+    const isClosed = [']', ')'].includes(this.skip());
+    if (isClosed) this.at++;
+    return isClosed;
+  }
+
+  value(): Edn {
+    const next = this.skip();
+    if (next === '"') return this.string();
+    if (!'[({#'.includes(next) || next === '') return this.atom();
+    if (++this.depth > nestingMax) this.fail(`at most ${nestingMax} levels`);
+    const value = this.nested(next);
+    this.depth--;
+    return value;
+  }
+
+  private nested(next: string): Edn {
+    if (next === '#') return this.tagged();
+    return next === '{' ? this.map() : this.items(closing[next] as string);
+  }
+
+  private items(end: string): Edn[] {
+    this.at++;
+    const items: Edn[] = [];
+    while (this.skip() !== end) {
+      if (this.at >= this.text.length) this.fail(`"${end}"`);
+      const list =
+        items.length > 0 && this.text[this.at] === '[' ? this.grownList(items.at(-1) as Edn) : null;
+      items.push(list ?? this.value());
+    }
+    this.at++;
+    return items;
+  }
+
+  /** A vector of integers that goes on from, or is the beginning of, the last one of this name. Null: it is something else. */
+  private grownList(name: Edn): Edn[] | null {
+    let known = this.grown.get(name);
+    if (known === undefined) this.grown.set(name, (known = { text: '', ends: [], items: [] }));
+    const [{ text, line }, start] = [this, this.at + 1];
+    const isLonger =
+      text.startsWith(known.text, start) && !isDigit(text.charCodeAt(start + known.text.length));
+    if (!isLonger) {
+      const length = text.indexOf(']', start) - start;
+      const count = known.text.startsWith(text.slice(start, start + length))
+        ? placeOf(known.ends, length) + 1
+        : 0;
+      if (count === 0) return null;
+      this.at = start + length + 1;
+      return known.items.slice(0, count);
+    }
+    this.at = start + known.text.length;
+    for (let next = this.skip(); next !== ']'; next = this.skip()) {
+      const item = this.integer();
+      if (item === null || this.line !== line) {
+        // Not what this is for: it is read from its beginning again, and the next list begins anew.
+        [this.at, this.line] = [start - 1, line];
+        this.grown.delete(name);
+        return null;
+      }
+      known.items.push(item);
+      known.ends.push(this.at - start);
+    }
+    known.text = text.slice(start, start + (known.ends.at(-1) ?? 0));
+    this.at++;
+    return known.items.slice();
+  }
+
+  /** The digits of most integers; null: something else comes. */
+  private integer(): number | null {
+    let [at, value] = [this.at, 0];
+    for (; isDigit(this.text.charCodeAt(at)); at++) value = value * 10 + this.text.charCodeAt(at) - 48;
+    const end = this.text[at];
+    if (at === this.at || at - this.at > 15 || !(end === undefined || ' ])},\n'.includes(end))) return null;
+    this.at = at;
+    return value;
+  }
+
+  private map(): Map<string, Edn> {
+    const items = this.items('}');
+    const map = new Map<string, Edn>();
+    if (items.length % 2 === 1) this.fail('a value for each key of a map');
+    for (let i = 0; i < items.length; i += 2) {
+      map.set(this.nameOf(items[i] as Edn), items[i + 1] as Edn);
+    }
+    return map;
+  }
+
+  /** What EDN calls `:value` JSON calls "value"; numbers are but texts there. */
+  private nameOf(key: Edn): string {
+    if (typeof key === 'string') return key;
+    const text = textOf(key);
+    return this.isJson && !/^-?\d+$/.test(text) ? `:${text}` : text;
+  }
+
+  /** `#jepsen.history.Op{...}` is its map. */
+  private tagged(): Edn {
+    // `##Inf`
+    if (this.text.startsWith('##', this.at)) return this.atom();
+    if (this.match(tag) === '#' && this.text[this.at] === '{') return this.items('}');
+    return this.value();
+  }
+
+  private string(): { text: string } {
+    const end = endOfString(this.text, this.at);
+    if (end === this.text.length) this.fail('the end of a string');
+    const found = this.text.slice(this.at, end + 1);
+    this.at = end + 1;
+    try {
+      // A string may go over several lines, which JSON's may not.
+      const text = JSON.parse(
+        found.replace(/\n/g, '\\n').replace(/\r/g, '\\r').replace(/\t/g, '\\t'),
+      ) as string;
+      for (const each of found) if (each === '\n') this.line++;
+      return { text };
+    } catch {
+      return this.fail('a string literal');
+    }
+  }
+
+  private atom(): Edn {
+    const integer = this.integer();
+    if (integer !== null) return integer;
+    const found = this.match(word);
+    if (found === null) this.fail('a value');
+    if (found.startsWith(':')) return found;
+    if (found === 'nil' || (this.isJson && found === 'null')) return null;
+    if (found === 'true' || found === 'false') return found === 'true';
+    if (!/^[-+]?\d+(?:\.\d+)?(?:[eE][-+]?\d+)?[NM]?$/.test(found)) return found;
+    const digits = found.replace(/^\+|[NM]$/g, '');
+    const number = Number(digits);
+    // Two integers that are not the same must not become so.
+    return String(number) === digits || Number.isSafeInteger(number) ? number : { text: digits };
+  }
+}

@@ -1,0 +1,339 @@
+/**
+ * Logs that many read: Kafka's, the events of a watch, and what a reader can tell of the order of writes when each key is written once. Their
+ * promise is that all see one order:
+ *
+ *     partition 7    offset   0   1   2   3
+ *                    value    a   b   c   d
+ *     process 1      polls    a   b
+ *     process 2      polls        b       d      <- skips c, which others saw
+ */
+import type { ObjectOperation } from '../history/operation.ts';
+import { dataText } from '../linearizability/model.ts';
+import { answerOf, listOf } from './collections.ts';
+import { type Found, judgeBy, type Tally } from './tallies.ts';
+
+type Step = readonly [verb: string, ...rest: readonly unknown[]];
+
+/** Of an answer, or of the call where nobody heard it. */
+function stepsOf({ input, outcome }: ObjectOperation): readonly Step[] {
+  const value = outcome.status === 'ok' ? outcome.output : input.value;
+  if (!Array.isArray(value)) return [];
+  const steps = value.filter((each): each is readonly unknown[] => Array.isArray(each));
+  return steps.map(([verb, ...rest]) => [String(verb).replace(/^:/, ''), ...rest]);
+}
+
+function entriesOf(value: unknown): readonly (readonly [string, unknown])[] {
+  return value instanceof Map ? [...(value as ReadonlyMap<string, unknown>)] : [];
+}
+
+function isOk({ outcome }: ObjectOperation): boolean {
+  return outcome.status === 'ok';
+}
+
+// --- Kafka
+
+/** A message of a partition, as it was sent or as somebody polled it. */
+interface Message {
+  readonly operation: ObjectOperation;
+  readonly key: string;
+  readonly value: string;
+  /** -1: nobody was told. */
+  readonly offset: number;
+}
+
+function messageOf(operation: ObjectOperation, key: unknown, told: unknown): Message {
+  const isPlaced = Array.isArray(told) && told.length === 2;
+  const [offset, value] = isPlaced ? (told as readonly unknown[]) : [null, told];
+  return {
+    operation,
+    key: dataText(key),
+    value: dataText(value),
+    offset: typeof offset === 'number' ? offset : -1,
+  };
+}
+
+function sentBy(operation: ObjectOperation): Message[] {
+  return stepsOf(operation).flatMap(([verb, key, told]) =>
+    verb === 'send' ? [messageOf(operation, key, told)] : [],
+  );
+}
+
+function polledBy(operation: ObjectOperation): Message[] {
+  if (!isOk(operation)) return [];
+  const polls = stepsOf(operation).flatMap(([verb, polled]) => (verb === 'poll' ? entriesOf(polled) : []));
+  // Keys of maps are texts of numbers.
+  return polls.flatMap(([key, messages]) =>
+    listOf(messages).map((each) => messageOf(operation, /^-?\d+$/.test(key) ? Number(key) : key, each)),
+  );
+}
+
+/** `7 at 3`: a partition and an offset, or a value. */
+function placeOf(key: string, what: string | number): string {
+  return `${what} of ${key}`;
+}
+
+const kafkaTally: Tally = {
+  name: 'log',
+  guarantee:
+    'A partition has one value at each offset, consumers see all of them in this order, and nothing that was not sent.',
+  look: (history) => {
+    const sent = history.flatMap(sentBy);
+    const polled = history.flatMap(polledBy);
+    return [
+      ...misplaced([...sent.filter(({ operation }) => isOk(operation)), ...polled]),
+      ...lostOrForeign(sent, polled),
+      ...outOfOrder(history, polled),
+    ];
+  },
+};
+
+/** Two values at one offset, or one value at two. */
+function misplaced(messages: readonly Message[]): Found[] {
+  const values = new Map<string, Message>();
+  const offsets = new Map<string, Message>();
+  return messages.flatMap((message) => {
+    const { key, value, offset, operation } = message;
+    if (offset < 0) return [];
+    const [at, of] = [placeOf(key, offset), placeOf(key, value)];
+    const [other, before] = [values.get(at), offsets.get(of)];
+    if (other === undefined) values.set(at, message);
+    if (before === undefined) offsets.set(of, message);
+    if (other !== undefined && other.value !== value)
+      return [
+        {
+          text: `{}, has ${value} at offset ${offset} of ${key}, where another has ${other.value}`,
+          operations: [operation, other.operation],
+        },
+      ];
+    if (before !== undefined && before.offset !== offset)
+      return [
+        {
+          text: `{}, has ${value} at offset ${offset} of ${key}, and it is at offset ${before.offset}, too`,
+          operations: [operation, before.operation],
+        },
+      ];
+    return [];
+  });
+}
+
+function lostOrForeign(sent: readonly Message[], polled: readonly Message[]): Found[] {
+  const seen = new Set(polled.map(({ key, value }) => placeOf(key, value)));
+  const highest = new Map<string, number>();
+  for (const { key, offset } of polled) highest.set(key, Math.max(offset, highest.get(key) ?? -1));
+  const asked = new Map(sent.map((each) => [placeOf(each.key, each.value), each.operation]));
+  const lost = sent.filter(
+    ({ operation, key, value, offset }) =>
+      isOk(operation) && offset >= 0 && offset <= (highest.get(key) ?? -1) && !seen.has(placeOf(key, value)),
+  );
+  const foreign = polled.flatMap(({ operation, key, value }): Found[] => {
+    const sender = asked.get(placeOf(key, value));
+    if (sender === undefined)
+      return [{ text: `{}, got ${value} of ${key}, which nobody sent`, operations: [operation] }];
+    if (sender.outcome.status !== 'fail') return [];
+    return [
+      { text: `{}, got ${value} of ${key}, and sending it had failed`, operations: [operation, sender] },
+    ];
+  });
+  return [
+    ...lost.map(({ operation, key, value }) => ({
+      text: `{}: nobody ever got ${value} of ${key}, though later ones were seen`,
+      operations: [operation],
+    })),
+    ...foreign,
+  ];
+}
+
+/** Who keeps its partitions goes on where it was. Who subscribes may be given others at any time. */
+function outOfOrder(history: readonly ObjectOperation[], polled: readonly Message[]): Found[] {
+  const known = new Map<string, Set<number>>();
+  for (const { key, offset } of polled) known.set(key, (known.get(key) ?? new Set()).add(offset));
+  const sorted = new Map([...known].map(([key, offsets]) => [key, [...offsets].sort((a, b) => a - b)]));
+  const places = new Map(
+    [...sorted].map(([key, offsets]) => [key, new Map(offsets.map((offset, at) => [offset, at]))]),
+  );
+  const subscribers = new Set(
+    history.filter(({ input }) => input.f === 'subscribe').map(({ process }) => process),
+  );
+  const last = new Map<number, Map<string, Message>>();
+  return history.flatMap((operation) => {
+    const { process, input } = operation;
+    if (input.f === 'assign' || input.f === 'subscribe' || !last.has(process)) last.set(process, new Map());
+    const own = last.get(process) as Map<string, Message>;
+    return polledBy(operation).flatMap((message): Found[] => {
+      const { key, offset } = message;
+      const before = own.get(key);
+      own.set(key, message);
+      const isFree = before === undefined || (subscribers.has(process) && before.operation !== operation);
+      const placeIn = (at: number): number => places.get(key)?.get(at) ?? -1;
+      if (isFree || placeIn(offset) === placeIn(before.offset) + 1) return [];
+      const what = offset > before.offset ? 'skips some that others saw' : 'goes back';
+      return [
+        {
+          text: `{}, goes from offset ${before.offset} of ${key} to ${offset}: it ${what}`,
+          operations: [operation, before.operation],
+        },
+      ];
+    });
+  });
+}
+
+// --- watches
+
+interface Watcher {
+  readonly operation: ObjectOperation;
+  readonly log: string[];
+  revision: number;
+}
+
+const watchTally: Tally = {
+  name: 'watch',
+  guarantee:
+    'All who watch a key see the same values in the same order, each from the beginning to where it came.',
+  look: (history) => {
+    const watchers = new Map<number, Watcher>();
+    for (const operation of history) {
+      const { process, outcome, input } = operation;
+      if (input.f === 'write' || outcome.status !== 'ok') continue;
+      const seen = new Map(entriesOf(outcome.output));
+      const own = watchers.get(process) ?? { operation, log: [], revision: 0 };
+      own.log.push(...listOf(seen.get(':log')).map(dataText));
+      own.revision = Math.max(own.revision, Number(seen.get(':revision') ?? 0));
+      watchers.set(process, { ...own, operation });
+    }
+    if (watchers.size === 0) return 'nobody watched';
+    return differences([...watchers.values()]);
+  },
+};
+
+/** Who came furthest, and there is the same as most, is right. */
+function differences(watchers: readonly Watcher[]): Found[] {
+  const votes = new Map<string, number>();
+  const textOf = ({ revision, log }: Watcher): string => `${revision} ${log.join()}`;
+  for (const each of watchers) votes.set(textOf(each), (votes.get(textOf(each)) ?? 0) + 1);
+  const votesOf = (each: Watcher): number => votes.get(textOf(each)) as number;
+  const [longest] = [...watchers].sort(
+    (a, b) => b.revision - a.revision || votesOf(b) - votesOf(a) || b.log.length - a.log.length,
+  ) as [Watcher];
+  return watchers.flatMap((each) => {
+    const { log, revision, operation } = each;
+    const at = log.findIndex((value, place) => value !== longest.log[place]);
+    const isShort = revision === longest.revision && log.length < longest.log.length;
+    if (at < 0 && !isShort) return [];
+    const place = at < 0 ? log.length : at;
+    const [own, other] = [log[place] ?? 'nothing', longest.log[place] ?? 'nothing'];
+    return [
+      {
+        text: `{}, ends a log that has ${own} as number ${place + 1}, where another has ${other}`,
+        operations: [operation, longest.operation],
+      },
+    ];
+  });
+}
+
+// --- what readers of many keys can tell
+
+const longForkTally: Tally = {
+  name: 'long fork',
+  guarantee:
+    'Of keys that are written once, all readers see the writes come in one order (snapshot isolation).',
+  look: (history) => {
+    const groups = new Map<
+      string,
+      { readonly operation: ObjectOperation; readonly seen: ReadonlySet<string> }[]
+    >();
+    for (const operation of history) {
+      const reads = isOk(operation) ? stepsOf(operation).filter(([verb]) => verb.startsWith('r')) : [];
+      if (reads.length < 2) continue;
+      const keys = reads.map(([, key]) => dataText(key));
+      const seen = new Set(
+        reads.filter(([, , value]) => value !== null && value !== undefined).map(([, key]) => dataText(key)),
+      );
+      const name = keys.sort((a, b) => (a < b ? -1 : Number(a > b))).join();
+      groups.set(name, [...(groups.get(name) ?? []), { operation, seen }]);
+    }
+    return [...groups.values()].flatMap((reads) => {
+      const sorted = reads.sort((a, b) => a.seen.size - b.seen.size);
+      return sorted.slice(1).flatMap(({ operation, seen }, at): Found[] => {
+        const before = sorted[at] as (typeof sorted)[number];
+        const missing = [...before.seen].find((key) => !seen.has(key));
+        if (missing === undefined) return [];
+        const other = [...seen].find((key) => !before.seen.has(key)) as string;
+        return [
+          {
+            text: `{}, sees ${other} written and not ${missing}; another sees the opposite`,
+            operations: [operation, before.operation],
+          },
+        ];
+      });
+    });
+  },
+};
+
+const sequentialTally: Tally = {
+  name: 'sequential',
+  guarantee:
+    'Who looks for what one process wrote, the last first, finds all that it wrote before what is there.',
+  look: (history) =>
+    history.flatMap((operation): Found[] => {
+      if (operation.input.f !== 'read' || !isOk(operation)) return [];
+      const seen = listOf(answerOf(operation));
+      // Of several keys each answer names its own.
+      const found = Array.isArray(seen.at(-1)) ? listOf(seen.at(-1)) : seen;
+      const first = found.findIndex((each) => each !== null);
+      return first < 0 || !found.includes(null, first)
+        ? []
+        : [
+            {
+              text: '{}, finds what was written later and not what was written before',
+              operations: [operation],
+            },
+          ];
+    }),
+};
+
+const commentsTally: Tally = {
+  name: 'comments',
+  isInTime: true,
+  guarantee: 'Who sees a write sees all that were answered before it was asked for.',
+  look: (history) => {
+    const writes = history.filter(({ input, outcome }) => input.f === 'write' && outcome.status !== 'fail');
+    return history.flatMap((read): Found[] => {
+      if (read.input.f !== 'read' || !isOk(read)) return [];
+      const seen = new Set(listOf(answerOf(read)).map(dataText));
+      const isSeen = ({ input }: ObjectOperation): boolean => seen.has(dataText(input.value));
+      const last = writes.filter(isSeen).at(-1);
+      const missing = writes.find(
+        (each) =>
+          isOk(each) && !isSeen(each) && last !== undefined && (each.returnNs ?? Infinity) < last.callNs,
+      );
+      if (last === undefined || missing === undefined) return [];
+      return [{ text: '{}, sees the second of these and not the first', operations: [read, missing, last] }];
+    });
+  },
+};
+
+const echoTally: Tally = {
+  name: 'echo',
+  guarantee: 'What was sent comes back.',
+  look: (history) =>
+    history.flatMap((operation): Found[] => {
+      const { input, outcome } = operation;
+      if (outcome.status !== 'ok') return [];
+      const told =
+        outcome.output instanceof Map
+          ? (outcome.output as ReadonlyMap<string, unknown>).get(':echo')
+          : outcome.output;
+      return dataText(told) === dataText(input.value)
+        ? []
+        : [{ text: '{}, is not what was sent', operations: [operation] }];
+    }),
+};
+
+export const logs = {
+  kafka: judgeBy(kafkaTally),
+  watch: judgeBy(watchTally),
+  'long-fork': judgeBy(longForkTally),
+  sequential: judgeBy(sequentialTally),
+  comments: judgeBy(commentsTally),
+  echo: judgeBy(echoTally),
+} as const;

@@ -1,0 +1,242 @@
+/**
+ * What needs no order: what was put in is there in the end, ids are given once, the sum of all accounts stays the same. Jepsen's suites judge many
+ * histories so, also of systems that promise no linearizability.
+ *
+ *     client 1   add(1) |---|   add(2) |---|
+ *     client 2                                 read() = #{1} |---|      <- 2 is lost, unless a later read shows it
+ */
+import type { Call, ObjectOperation } from '../history/operation.ts';
+import type { CheckOptions, LinearizabilityReport } from '../linearizability/check.ts';
+import { Wording } from '../linearizability/explanation.ts';
+import { dataText, fullModel } from '../linearizability/model.ts';
+import { type Guarantee, type HistoryCheck, milliseconds, plural } from '../linearizability/report.ts';
+import { answerOf, describeCall, listOf } from './collections.ts';
+
+export interface Found {
+  /** `{}` stands for the first of the operations. */
+  readonly text: string;
+  readonly operations: readonly ObjectOperation[];
+}
+
+export interface Tally extends Guarantee {
+  /** A text: why it can't be told. */
+  readonly look: (history: readonly ObjectOperation[]) => readonly Found[] | string;
+  /** It says what must be seen after what: without a common time nobody knows. */
+  readonly isInTime?: boolean;
+}
+
+const setTally: Tally = {
+  name: 'set',
+  isInTime: true,
+  guarantee:
+    'What was added, or seen, is in the last read, and that shows nothing that nobody asked to add, and nothing twice.',
+  look: (history) => {
+    const reads = history.filter(({ input, outcome }) => input.f === 'read' && outcome.status === 'ok');
+    const last = reads.reduce<ObjectOperation | undefined>(
+      (a, b) => (a !== undefined && a.callNs > b.callNs ? a : b),
+      undefined,
+    );
+    if (last === undefined) return 'nobody read the set';
+    const shown = listOf(answerOf(last));
+    const left = new Set(shown.map(dataText));
+    const adds = history.filter(({ input }) => input.f === 'add');
+    const asked = new Set(adds.map(({ input }) => dataText(input.value)));
+    const isBefore = ({ returnNs, outcome }: ObjectOperation): boolean =>
+      outcome.status === 'ok' && (returnNs ?? Infinity) <= last.callNs;
+    const seen = new Set(reads.filter(isBefore).flatMap((read) => listOf(answerOf(read)).map(dataText)));
+    const lost = adds.filter((add) => {
+      const value = dataText(add.input.value);
+      return !left.has(value) && (isBefore(add) || seen.has(value));
+    });
+    const foreign = [...left].filter((value) => !asked.has(value));
+    return [
+      ...lost.map((add) => ({ text: '{}, is missing from the last read', operations: [add, last] })),
+      ...foreign.map((value) => ({
+        text: `{}, shows ${value}, which nobody asked to add`,
+        operations: [last],
+      })),
+      ...repeated(shown).map((value) => ({ text: `{}, shows ${value} twice`, operations: [last] })),
+    ];
+  },
+};
+
+/** A drain takes all that is left, one by one. */
+function takenBy(take: ObjectOperation): readonly unknown[] {
+  const answer = answerOf(take) ?? null;
+  return take.input.f === 'drain' ? listOf(answer) : answer === null ? [] : [answer];
+}
+
+const totalQueueTally: Tally = {
+  name: 'total queue',
+  guarantee: 'In the end all that was put in has come out, as often as it was put in, and nothing else.',
+  look: (history) => {
+    const asked = new Set<string>();
+    const taken = new Map<string, number>();
+    const takes = history.filter(({ input, outcome }) => input.f !== 'enqueue' && outcome.status === 'ok');
+    for (const { input } of history) if (input.f === 'enqueue') asked.add(dataText(input.value));
+    for (const value of takes.flatMap(takenBy).map(dataText)) taken.set(value, (taken.get(value) ?? 0) + 1);
+    const lost = history.filter(({ input, outcome }) => {
+      if (input.f !== 'enqueue' || outcome.status !== 'ok') return false;
+      const value = dataText(input.value);
+      const left = taken.get(value) ?? 0;
+      taken.set(value, left - 1);
+      return left <= 0;
+    });
+    const foreign = takes.filter((take) => takenBy(take).some((value) => !asked.has(dataText(value))));
+    const isSpilt = history.some(({ input, outcome }) => input.f === 'drain' && outcome.status === 'unknown');
+    if (isSpilt && lost.length > 0 && foreign.length === 0) return 'a drain had no answer';
+    return [
+      ...lost.map((put) => ({ text: '{}, never came out', operations: [put] })),
+      ...foreign.map((take) => ({ text: '{}, took what nobody put in', operations: [take] })),
+    ];
+  },
+};
+
+const uniqueIdsTally: Tally = {
+  name: 'unique ids',
+  guarantee: 'No id is given twice.',
+  look: (history) => {
+    const given = new Map<string, ObjectOperation>();
+    return history.flatMap((operation) => {
+      const { outcome } = operation;
+      if (outcome.status !== 'ok') return [];
+      const id = dataText(outcome.output);
+      const before = given.get(id);
+      if (before === undefined) given.set(id, operation);
+      return before === undefined
+        ? []
+        : [{ text: `{}, was given an id that somebody had`, operations: [operation, before] }];
+    });
+  },
+};
+
+/** Sums are told one by one for so many adds without an answer; of more only the bounds. */
+const unknownAddsMax = 12;
+
+const eventualCounterTally: Tally = {
+  name: 'eventual counter',
+  guarantee: 'In the end everybody reads the sum of all that was added.',
+  look: (history) => {
+    const reads = history.filter(({ input, outcome }) => input.f === 'read' && outcome.status === 'ok');
+    if (reads.length === 0) return 'nobody read the counter';
+    const addsOf = (status: string): number[] =>
+      history.flatMap(({ input, outcome }) =>
+        input.f === 'add' && outcome.status === status ? [Number(input.value ?? 1)] : [],
+      );
+    const sum = addsOf('ok').reduce((a, b) => a + b, 0);
+    const unknown = addsOf('unknown');
+    const [least, most] = [-1, 1].map((sign) =>
+      unknown.filter((each) => each * sign > 0).reduce((a, b) => a + b, sum),
+    ) as [number, number];
+    let sums = new Set([sum]);
+    if (unknown.length <= unknownAddsMax)
+      for (const add of unknown) sums = new Set([...sums].flatMap((each) => [each, each + add]));
+    return reads.flatMap((read): Found[] => {
+      const shown = Number((read.outcome as { readonly output?: unknown }).output);
+      const isRight = unknown.length > unknownAddsMax ? shown >= least && shown <= most : sums.has(shown);
+      const expected = least === most ? String(sum) : `${least} to ${most}`;
+      return isRight ? [] : [{ text: `{}, and all that was added is ${expected}`, operations: [read] }];
+    });
+  },
+};
+
+const bankTally: Tally = {
+  name: 'bank',
+  guarantee: 'All reads show the same sum of all accounts, and no account is ever below zero.',
+  look: (history) => {
+    const reads = history.flatMap((operation) => {
+      const { input, outcome } = operation;
+      if (input.f !== 'read' || outcome.status !== 'ok') return [];
+      const shown: unknown = outcome.output;
+      const told: unknown[] = shown instanceof Map ? [...shown.values()] : Object.values(shown ?? {});
+      const balances = told.map(Number);
+      return [
+        {
+          operation,
+          sum: balances.reduce((a, b) => a + b, 0),
+          isBelow: balances.some((balance) => balance < 0),
+          isEmpty: told.includes(null),
+        },
+      ];
+    });
+    const [first] = reads;
+    if (first === undefined) return 'nobody read the accounts';
+    return reads.flatMap(({ operation, sum, isBelow, isEmpty }) => [
+      ...(isEmpty ? [{ text: '{}, shows an account without a balance', operations: [operation] }] : []),
+      ...(sum === first.sum
+        ? []
+        : [{ text: `{}, shows ${sum} in all, not ${first.sum}`, operations: [operation, first.operation] }]),
+      ...(isBelow ? [{ text: '{}, shows an account below zero', operations: [operation] }] : []),
+    ]);
+  },
+};
+
+function repeated(values: readonly unknown[]): string[] {
+  const seen = new Set<string>();
+  return values.map(dataText).filter((value) => seen.size === seen.add(value).size);
+}
+
+const violationsMax = 10;
+
+/** Each of several objects by itself. What can't be told of one can't be told of all, unless another is wrong. */
+function lookAtEach(history: readonly ObjectOperation[], look: Tally['look']): readonly Found[] | string {
+  const parts = new Map<string, ObjectOperation[]>();
+  for (const operation of history) {
+    const { key = '' } = operation.input;
+    const part = parts.get(key);
+    if (part === undefined) parts.set(key, [operation]);
+    else part.push(operation);
+  }
+  const all = [...parts.values()].map(look);
+  const found = all.flatMap((each) => (typeof each === 'string' ? [] : each));
+  return found.length > 0 ? found : (all.find((each) => typeof each === 'string') ?? found);
+}
+
+export function judgeBy(
+  tally: Tally,
+): (history: readonly ObjectOperation[], options: CheckOptions) => LinearizabilityReport {
+  const { name, guarantee, look, isInTime = false } = tally;
+  return (history, { time = milliseconds, describe = describeCall, isTimeless = false }) => {
+    const all = lookAtEach(history, look);
+    const isOpen = isInTime && isTimeless && all.length > 0;
+    const found = isOpen ? 'nothing is known of the time between processes' : all;
+    const wording = new Wording(
+      fullModel<null, Call, unknown>({ initial: null, step: () => null, describe }),
+      time,
+    );
+    const why =
+      typeof found === 'string' ? found : found.length === 0 ? '' : plural(found.length, 'violation');
+    const verdict = typeof found === 'string' ? 'unknown' : found.length > 0 ? 'violation' : 'linearizable';
+    const status = ({ unknown: 'unknown', violation: 'violated', linearizable: 'passed' } as const)[verdict];
+    const check: HistoryCheck = {
+      name,
+      guarantee,
+      status,
+      detail: `${plural(history.length, 'operation')}${why === '' ? '' : `; ${why}`}`,
+    };
+    const violations = typeof found === 'string' ? [] : found.slice(0, violationsMax);
+    return {
+      verdict,
+      checks: [check],
+      violations: violations.map(({ text, operations }) => ({
+        check: name,
+        atNs: operations[0]?.returnNs ?? 0,
+        sentence: text.replace('{}', () => wording.withTimes(operations[0] as ObjectOperation)),
+        lines: operations.slice(1).map((each) => `  ${wording.withTimes(each)}`),
+        operations: operations.map(({ id }) => id),
+        events: [],
+      })),
+      linearizations: [],
+      explanations: [],
+    };
+  };
+}
+
+/** By the names that histories have for them. */
+export const tallies = {
+  set: judgeBy(setTally),
+  'total-queue': judgeBy(totalQueueTally),
+  'unique-ids': judgeBy(uniqueIdsTally),
+  bank: judgeBy(bankTally),
+  'eventual-counter': judgeBy(eventualCounterTally),
+} as const;

@@ -1,0 +1,405 @@
+/**
+ * Which isolation level a history of transactions keeps, and what breaks the others.
+ *
+ * A level is what it forbids (Adya 1999): each kind of cycle among transactions breaks one level, and with it all that promise more.
+ *
+ *     read uncommitted     no G0: a cycle of ww
+ *     read committed       no G1c: a cycle of ww and wr; nothing read that was taken back (G1a) or not yet whole (G1b)
+ *     snapshot isolation   no G-single: one rw, the rest ww and wr; no G-nonadjacent: several rw, never two in a row
+ *     repeatable read      no G2-item: any number of rw. As there are no predicates here, it falls with serializable
+ *     serializable         no cycle at all
+ *
+ * Each comes in three strengths: in any order, in the order of each process ("strong session"), and in real time ("strong"; strong serializable
+ * is called strict). A cycle that needs such an order is named G-single-process, G-single-realtime, and so on.
+ */
+import { countText, type HistoryCheck, plural, type TimeText } from '../linearizability/report.ts';
+import { Cycles, type Link, type Rule } from './cycles.ts';
+import type { Step, Transaction, Value } from '../history/operation.ts';
+import { concluded, Dependencies, presumed, process, realtime, rw, wr, ww } from './dependencies.ts';
+import { keyText, type Misread, nameOf, textOf, Versions } from './versions.ts';
+
+interface Isolation {
+  readonly name: string;
+  /** By what is forbidden; those of one rank can't be compared. */
+  readonly rank: number;
+  readonly rule: Rule;
+  /** Each of its cycles that no weaker level forbids has an edge of such a kind, and one of the kinds `first` behind it. */
+  readonly closing: number;
+  readonly first: number;
+}
+
+const any = ~0;
+const ofCommitted = ww | wr | presumed;
+const ofSnapshots = ofCommitted | rw | concluded;
+const isolations: readonly Isolation[] = [
+  { name: 'read uncommitted', rank: 0, rule: { edges: ww, isApart: false }, closing: ww, first: any },
+  { name: 'read committed', rank: 1, rule: { edges: ofCommitted, isApart: false }, closing: wr, first: any },
+  {
+    name: 'snapshot isolation',
+    rank: 2,
+    rule: { edges: ofSnapshots, isApart: true },
+    closing: rw,
+    first: any,
+  },
+  { name: 'serializable', rank: 3, rule: { edges: ofSnapshots, isApart: false }, closing: rw, first: rw },
+];
+
+const strengths = [
+  { prefix: '', edges: 0, suffix: '' },
+  { prefix: 'strong session ', edges: process, suffix: '-process' },
+  { prefix: 'strong ', edges: process | realtime, suffix: '-realtime' },
+] as const;
+
+interface Level {
+  readonly name: string;
+  readonly isolation: string;
+  readonly rank: number;
+  readonly strength: number;
+}
+
+const levels: readonly Level[] = [
+  ...strengths.flatMap(({ prefix }, strength) =>
+    isolations.map(({ name: isolation, rank }): Level => {
+      const name = `${prefix}${isolation}`;
+      return {
+        name: name === 'strong serializable' ? 'strict serializable' : name,
+        isolation,
+        rank,
+        strength,
+      };
+    }),
+  ),
+  { name: 'repeatable read', isolation: 'repeatable read', rank: 2, strength: 0 },
+];
+
+/** From the weakest, without regard to order, to strict serializable. */
+export const levelNames: readonly string[] = levels.map(({ name }) => name);
+
+/** Whether all that keep `a` keep `b`. */
+function implies(a: Level, b: Level): boolean {
+  return a.strength >= b.strength && (a.rank > b.rank || a.isolation === b.isolation);
+}
+
+/** Whether a history that breaks one of the levels `broken` thereby breaks this one. */
+export function isBroken(name: string, broken: readonly string[]): boolean {
+  const level = levels.find((each) => each.name === name) as Level;
+  return levels.some((each) => broken.includes(each.name) && implies(level, each));
+}
+
+/** The weakest levels that a misread breaks. */
+const misreads: Readonly<Record<Misread, readonly string[]>> = {
+  'duplicate elements': ['read uncommitted'],
+  'garbage read': ['read uncommitted'],
+  'future read': ['read committed'],
+  G1a: ['read committed'],
+  G1b: ['read committed'],
+  'dirty update': ['read committed'],
+  'incompatible order': ['read committed'],
+  internal: ['snapshot isolation'],
+  'lost update': ['snapshot isolation', 'repeatable read'],
+};
+
+export interface Anomaly {
+  /** As the field names it: G-single, lost update. */
+  readonly name: string;
+  /** The weakest levels that forbid it. */
+  readonly breaks: readonly string[];
+  readonly sentence: string;
+  /** Positions in the input. */
+  readonly transactions: readonly number[];
+  /** Of a cycle. */
+  readonly picture: Picture | null;
+}
+
+/** Transactions and what leads from one to the next, round to the first. */
+export interface Picture {
+  readonly nodes: readonly { readonly name: string; readonly text: string }[];
+  readonly edges: readonly {
+    readonly from: string;
+    readonly to: string;
+    readonly kind: string;
+    readonly label: string;
+  }[];
+}
+
+export interface TransactionReport {
+  /** The strongest levels that nothing speaks against. */
+  readonly holds: readonly string[];
+  /** The weakest levels that are broken. */
+  readonly broken: readonly string[];
+  /** One of each kind, those that break the weakest levels first. */
+  readonly anomalies: readonly Anomaly[];
+  /** Reads of registers that showed what nobody in the history wrote: they say nothing. */
+  readonly unwritten: number;
+}
+
+/** Throws HistoryFormatError: values are not written once, or a key is now a list, now a register. */
+export function judgeTransactions(transactions: readonly Transaction[], time: TimeText): TransactionReport {
+  const graph = new Dependencies(transactions);
+  const { findings, unwritten } = new Versions(graph);
+  const anomalies = [...findings.values()].map(
+    ({ name, sentence, transactions: involved, count }): Anomaly => {
+      const more = count > 1 ? ` (the first of ${countText(count)})` : '';
+      return {
+        name,
+        breaks: misreads[name],
+        sentence: sentence + more,
+        transactions: involved,
+        picture: null,
+      };
+    },
+  );
+  anomalies.push(...cyclesOf(graph).map((links) => explained(graph, links, time)));
+  const breaks = anomalies.flatMap((anomaly) => anomaly.breaks);
+  const broken = levels.filter(({ name }) => isBroken(name, breaks));
+  const holding = levels.filter((level) => !broken.includes(level));
+  const weakest = (level: Level): boolean => !broken.some((each) => each !== level && implies(level, each));
+  const strongest = (level: Level): boolean =>
+    !holding.some((each) => each !== level && implies(each, level));
+  const rankOf = ({ breaks: [name] }: Anomaly): number => levelNames.indexOf(name as string);
+  return {
+    holds: holding.filter(strongest).map(({ name }) => name),
+    broken: broken.filter(weakest).map(({ name }) => name),
+    anomalies: anomalies.sort((a, b) => rankOf(a) - rankOf(b)),
+    unwritten,
+  };
+}
+
+const isolationGuarantee = {
+  name: 'isolation',
+  guarantee:
+    'Transactions keep the isolation level that was asked for: nothing that it forbids was seen (Adya 1999).',
+};
+
+interface LevelViolation {
+  readonly sentence: string;
+  readonly lines: readonly string[];
+  readonly data: unknown;
+  readonly picture?: Picture;
+}
+
+/** Whether one level is kept. What breaks only stronger ones is no violation; the detail says how far the history gets. */
+export function checkLevel(
+  transactions: readonly Transaction[],
+  level: string,
+  time: TimeText,
+): { readonly check: HistoryCheck; readonly violations: readonly LevelViolation[] } {
+  const { holds, broken, anomalies, unwritten } = judgeTransactions(transactions, time);
+  const breaking = anomalies.filter(({ breaks }) => isBroken(level, breaks));
+  const [kept, lost] = [holds, broken].map((names) => (names.length === 0 ? 'nothing' : names.join(' and ')));
+  const status = breaking.length > 0 ? 'violated' : 'passed';
+  const unknown = unwritten === 0 ? '' : `; ${plural(unwritten, 'read')} of values that nobody here wrote`;
+  const detail = `${plural(transactions.length, 'transaction')}; keeps ${kept}, breaks ${lost}${unknown}`;
+  const violations = breaking.map(({ name, breaks, sentence, transactions: involved, picture }, at) => {
+    const all = involved.map((each) => transactions[each] as Transaction);
+    const lines = told(
+      all.map((each) => lineOf(each, time)),
+      'transaction',
+    );
+    return {
+      sentence: `not ${level} (${name}, which breaks ${breaks.join(' and ')}): ${sentence}`,
+      lines: at === 0 ? [...lines, `What the history keeps: ${kept}.`] : lines,
+      data: { anomaly: name, breaks, holds, broken, transactions: all.map(({ id }) => id) },
+      ...(picture === null ? {} : { picture }),
+    };
+  });
+  return { check: { ...isolationGuarantee, status, detail }, violations };
+}
+
+/** `T4: process 3, line 7 to line 8: read x as [15]` */
+function lineOf(transaction: Transaction, time: TimeText): string {
+  const { process: own, callNs, returnNs } = transaction;
+  const span = returnNs === null ? time(callNs) : `${time(callNs)} to ${time(returnNs)}`;
+  return `${nameOf(transaction)}: process ${own}, ${span}: ${stepsText(transaction)}`;
+}
+
+// --- cycles
+
+/**
+ * The smallest cycle of each kind; those that need the order of processes or of real time only where they break a level that is not broken
+ * already: in an order that includes all that was over nearly everything comes to lie on some cycle.
+ */
+function cyclesOf(graph: Dependencies): Link[][] {
+  const found: Link[][] = [];
+  const broken: Level[] = [];
+  const cycles = new Cycles(graph, { edges: ofSnapshots | process | realtime, isApart: false });
+  strengths.forEach(({ edges }, strength) => {
+    for (const { name, rule, closing, first } of isolations) {
+      const level = levels.find((each) => each.isolation === name && each.strength === strength) as Level;
+      const isNew = !broken.some((each) => implies(level, each));
+      if (!isNew && strength > 0) continue;
+      const wider = { ...rule, edges: rule.edges | edges };
+      const typical = strength === 0 ? cycles.smallest(wider, closing, first) : null;
+      const smallest = typical ?? (isNew ? cycles.smallest(wider, any) : null);
+      if (smallest === null) continue;
+      found.push(smallest);
+      broken.push(level);
+    }
+  });
+  return found;
+}
+
+function kindOf(graph: Dependencies, { edge }: Link): number {
+  return edge < 0 ? -edge : (graph.kind[edge] as number);
+}
+
+/** Its name, and the weakest levels that forbid it: the first whose rule knows all its edges. */
+function named(kinds: readonly number[]): Pick<Anomaly, 'name' | 'breaks'> {
+  const all = kinds.reduce((a, b) => a | b, 0);
+  const strength = (all & realtime) !== 0 ? 2 : (all & process) !== 0 ? 1 : 0;
+  const { suffix, edges } = strengths[strength];
+  const missed = kinds.filter((kind) => (kind & rw) !== 0).length;
+  const isApart = !kinds.some((kind, at) => (kind & (kinds[(at + 1) % kinds.length] as number) & rw) !== 0);
+  const isolation = isolations.find(
+    ({ rule }) => (all & ~(rule.edges | edges)) === 0 && (isApart || !rule.isApart),
+  );
+  const breaks = levels.filter((each) => each.isolation === isolation?.name && each.strength === strength);
+  const several = isApart ? 'G-nonadjacent' : 'G2-item';
+  const without = (all & wr) === 0 ? 'G0' : 'G1c';
+  const name = missed === 0 ? without : missed === 1 ? 'G-single' : several;
+  // Repeatable read forbids them all, too, and is weaker than serializable.
+  const isRepeatable = missed > 0 && strength === 0;
+  const others = breaks.filter((each) => !isRepeatable || each.isolation !== 'serializable');
+  return {
+    name: name + suffix,
+    breaks: [...others.map((each) => each.name), ...(isRepeatable ? ['repeatable read'] : [])],
+  };
+}
+
+function explained(graph: Dependencies, found: readonly Link[], time: TimeText): Anomaly {
+  const earliest = found.reduce((at, { from }, each) => (from < (found[at] as Link).from ? each : at), 0);
+  const links = [...found.slice(earliest), ...found.slice(0, earliest)];
+  const { name, breaks } = named(links.map((link) => kindOf(graph, link)));
+  const names = links.map(({ from }) => nameOf(graph.transactions[from] as Transaction));
+  const next = (at: number): string => names[(at + 1) % names.length] as string;
+  const steps = links.map((link) => reasonOf(graph, link, time));
+  const order = names.map((each, at) => `${each} ${at === 0 ? 'comes ' : ''}before ${next(at)}`);
+  return {
+    name,
+    breaks,
+    sentence: `${steps.join('; ')}. So ${order.slice(0, -1).join(', ')}, and ${order.at(-1)}`,
+    transactions: links.map(({ from }) => from),
+    picture: {
+      nodes: links.map(({ from }, at) => ({
+        name: names[at] as string,
+        text: stepsText(graph.transactions[from] as Transaction),
+      })),
+      edges: links.map((link, at) => ({
+        from: names[at] as string,
+        to: next(at),
+        kind: kindText(kindOf(graph, link)),
+        label: steps[at] as string,
+      })),
+    },
+  };
+}
+
+function kindText(kind: number): string {
+  if ((kind & ww) !== 0) return 'ww';
+  if ((kind & wr) !== 0) return 'wr';
+  if ((kind & rw) !== 0) return 'rw';
+  return (kind & process) !== 0 ? 'process' : 'realtime';
+}
+
+// --- words
+
+/** Why one transaction comes before the other. */
+function reasonOf(graph: Dependencies, link: Link, time: TimeText): string {
+  const [from, to] = [graph.transactions[link.from], graph.transactions[link.to]] as [
+    Transaction,
+    Transaction,
+  ];
+  const [first, second] = [nameOf(from), nameOf(to)];
+  const kind = kindOf(graph, link);
+  const { edge, joined } = link;
+  if ((kind & (ww | wr | rw)) === 0) {
+    const answered = `${first} had its answer (${time(from.returnNs as number)})`;
+    const called = `before ${(kind & process) === 0 ? second : `process ${to.process} began ${second}`}`;
+    return (kind & process) === 0
+      ? `${answered} ${called} was called (${time(to.callNs)})`
+      : `${answered} ${called} (${time(to.callNs)})`;
+  }
+  const key = graph.key[edge] as string;
+  const before = graph.before[edge];
+  const after = graph.after[joined < 0 ? edge : joined] as Value;
+  const isList = stepsOf(to)
+    .concat(stepsOf(from))
+    .some((step) => step.key === key && step.kind === 'append');
+  const wrote = isList ? 'appended' : 'wrote';
+  if ((kind & ww) !== 0)
+    return `${second} ${wrote} ${textOf(after)} to ${keyText(key)} behind the ${textOf(before ?? null)} of ${first}`;
+  const read = (reader: Transaction): string =>
+    `${nameOf(reader)} read ${keyText(key)} as ${textOf(readOf(reader, key, before))}`;
+  if ((kind & wr) !== 0) return `${read(to)}, with the ${textOf(before ?? null)} that ${first} ${wrote}`;
+  return `${read(from)}, without the ${textOf(after)} that ${second} ${wrote}`;
+}
+
+/** What a transaction read that ended with this value. */
+function readOf(reader: Transaction, key: string, last: Value | undefined): Value | readonly Value[] {
+  const reads = stepsOf(reader).filter((step) => step.kind === 'read' && step.key === key);
+  const exact = reads.find(({ value }) =>
+    Array.isArray(value) ? (value as Value[]).at(-1) === last : value === (last ?? null),
+  );
+  return (exact ?? reads[0])?.value ?? null;
+}
+
+function stepsOf({ outcome, input }: Transaction): readonly Step[] {
+  return outcome.status === 'ok' ? outcome.output : input.steps;
+}
+
+/** Steps of a transaction, and transactions of a cycle, that are told one by one. */
+const toldMax = 12;
+
+function told(all: readonly string[], what: string): readonly string[] {
+  if (all.length <= toldMax) return all;
+  return [...all.slice(0, toldMax), `and ${plural(all.length - toldMax, `more ${what}`)}`];
+}
+
+/** `append 3 to x, read y as [1 2]` */
+function stepsText(transaction: Transaction): string {
+  const isKnown = transaction.outcome.status === 'ok';
+  const steps = stepsOf(transaction).map(({ kind, key, value }) => {
+    if (kind !== 'read') return `${kind} ${textOf(value)} to ${keyText(key)}`;
+    return isKnown ? `read ${keyText(key)} as ${textOf(value)}` : `read ${keyText(key)}`;
+  });
+  return told(steps, 'step').join(', ');
+}
+
+// --- the picture
+
+const [lineHeight, boxWidth, gap, margin] = [18, 460, 92, 12];
+
+/** The cycle as SVG: transactions one below the other, each with an arrow to the next, and the last with one back to the first. */
+export function pictureSvg({ nodes, edges }: Picture): string {
+  const escaped = (text: string): string => text.replace(/[&<>"]/g, (each) => `&#${each.charCodeAt(0)};`);
+  const top = (at: number): number => margin + at * gap;
+  const [boxHeight, right] = [2 * lineHeight + 8, margin + boxWidth];
+  const boxes = nodes.map(({ name, text }, at) => {
+    const y = top(at);
+    return `<rect x="${margin}" y="${y}" width="${boxWidth}" height="${boxHeight}" rx="6" fill="#f6f8fa" stroke="#57606a"/>
+<text x="${margin + 10}" y="${y + lineHeight}" font-weight="600">${escaped(name)}</text>
+<text x="${margin + 10}" y="${y + 2 * lineHeight}">${escaped(shortened(text))}</text>`;
+  });
+  const arrows = edges.map(({ kind }, at) => {
+    const x = margin + 30;
+    if (at < edges.length - 1) {
+      const from = top(at) + boxHeight;
+      return `<path d="M${x} ${from}V${top(at + 1) - 3}"/><text x="${x + 10}" y="${from + 28}">${kind}</text>`;
+    }
+    const [from, to, bend] = [top(at) + boxHeight / 2, top(0) + boxHeight / 2, right + 50];
+    return `<path d="M${right} ${from}H${bend}V${to}H${right + 3}"/><text x="${bend + 8}" y="${(from + to) / 2}">${kind}</text>`;
+  });
+  const [width, height] = [right + 130, top(nodes.length - 1) + boxHeight + margin];
+  return `<svg xmlns="http://www.w3.org/2000/svg" width="${width}" height="${height}" font-family="system-ui, sans-serif" font-size="13">
+<style>path{fill:none;stroke:#c62828;stroke-width:1.5;marker-end:url(#tip)}</style>
+<defs><marker id="tip" viewBox="0 0 8 8" refX="7" refY="4" markerWidth="8" markerHeight="8" orient="auto"><path d="M0 0L8 4L0 8" style="marker-end:none"/></marker></defs>
+${[...boxes, ...arrows].join('\n')}
+</svg>`;
+}
+
+/** Characters of a transaction that fit into its box. */
+const boxCharactersMax = 64;
+
+function shortened(text: string): string {
+  return text.length <= boxCharactersMax ? text : `${text.slice(0, boxCharactersMax)}...`;
+}

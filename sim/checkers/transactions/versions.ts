@@ -1,0 +1,571 @@
+/**
+ * What every key went through, concluded from what transactions saw of it (Kingsbury and Alvaro 2020, section 4).
+ *
+ * A list tells its history: elements are only ever appended, so that whoever reads [1 2 3] has seen the versions [1], [1 2] and [1 2 3], in this
+ * order. The longest read of a key is its order; every other read must be the beginning of it. Elements that nobody read come behind.
+ *
+ * A register tells less. It begins with nothing, and whoever read 1 and then wrote 2 put 2 behind 1. Beyond that versions are ordered by when
+ * transactions ran, which counts only for the levels that promise to keep that order.
+ *
+ * Values are written once per key, else nobody could say whose value was read. What needs no cycle to be wrong is found on the way: reads of
+ * what was never written, was taken back, or was not yet whole.
+ */
+import { HistoryFormatError } from '../history/file_reading.ts';
+import type { Step, Transaction, Value } from '../history/operation.ts';
+import { concluded, type Dependencies, process, realtime, rw, wr, type Written, ww } from './dependencies.ts';
+
+export type Misread =
+  | 'duplicate elements'
+  | 'garbage read'
+  | 'future read'
+  | 'incompatible order'
+  | 'G1a'
+  | 'G1b'
+  | 'dirty update'
+  | 'internal'
+  | 'lost update';
+
+/** Something that is wrong without a cycle: the first of its name, and how many there are. */
+export interface Finding {
+  readonly name: Misread;
+  readonly sentence: string;
+  readonly transactions: readonly number[];
+  count: number;
+}
+
+interface Write extends Written {
+  /** Its transaction wrote the key again behind it. */
+  isPassing: boolean;
+  /** Place among the steps of its transaction. */
+  readonly step: number;
+}
+
+/** What a transaction has seen and written of one key so far. */
+interface Own {
+  /** The last read before its first write. */
+  read: Read | null;
+  readonly writes: Write[];
+}
+
+interface Read {
+  readonly reader: number;
+  readonly step: number;
+  readonly value: Value | readonly Value[];
+  /** Of a state without the reader's own writes. */
+  readonly isOutside: boolean;
+  /** All that the reader wrote to the key, before and after. */
+  readonly writes: readonly Write[];
+}
+
+/** The versions of a list: the longest read, and who wrote each element; null: nobody who committed. */
+interface ListOrder {
+  readonly key: Key;
+  readonly elements: readonly Value[];
+  readonly writes: readonly (Write | null)[];
+  readonly places: ReadonlyMap<Value, number>;
+  /** Every read is a beginning of the longest. */
+  isOne: boolean;
+}
+
+class Key {
+  readonly name: string;
+  isList: boolean | null = null;
+  readonly writes = new Map<Value, Write>();
+  readonly reads: Read[] = [];
+
+  constructor(name: string) {
+    this.name = name;
+  }
+}
+
+export class Versions {
+  readonly findings = new Map<Misread, Finding>();
+  /** Reads of registers that showed what nobody in the history wrote. */
+  unwritten = 0;
+  private readonly graph: Dependencies;
+  private readonly keys = new Map<string, Key>();
+
+  /** Adds to the graph what the versions of all keys say. Throws HistoryFormatError: the transactions are such that nothing can be said. */
+  constructor(graph: Dependencies) {
+    this.graph = graph;
+    graph.transactions.forEach((transaction, at) => this.collect(transaction, at));
+    // An unanswered transaction that was seen in one key has happened in all.
+    const keys = [...this.keys.values()];
+    const lists = keys.filter(({ isList }) => isList === true).map((key) => this.orderOf(key));
+    const registers = keys.filter(({ isList }) => isList !== true);
+    for (const key of registers) this.judgeReads(key);
+    for (const order of lists) this.addList(order);
+    for (const key of registers) this.addRegister(key);
+  }
+
+  /** `tell` is only asked about the first of its kind: who is involved, and what they did. */
+  private found(name: Misread, tell: () => readonly [readonly number[], string]): void {
+    const known = this.findings.get(name);
+    if (known !== undefined) known.count++;
+    else {
+      const [transactions, sentence] = tell();
+      this.findings.set(name, { name, sentence, transactions, count: 1 });
+    }
+  }
+
+  /** `T7` */
+  private name(at: number): string {
+    return nameOf(this.graph.transactions[at] as Transaction);
+  }
+
+  // --- what each transaction did
+
+  private collect(transaction: Transaction, at: number): void {
+    const { outcome, input } = transaction;
+    const isAnswered = outcome.status === 'ok';
+    const steps = isAnswered ? outcome.output : input.steps;
+    const own = new Map<string, Own>();
+    for (let step = 0; step < steps.length; step++) {
+      const each = steps[step] as Step;
+      const key = this.keyOf(each, transaction);
+      let state = own.get(each.key);
+      if (state === undefined) own.set(each.key, (state = { read: null, writes: [] }));
+      if (each.kind !== 'read') this.collectWrite(key, { writer: at, value: each.value, step }, state);
+      else if (isAnswered) this.collectRead(key, at, step, each.value, state);
+    }
+  }
+
+  private keyOf(step: Step, transaction: Transaction): Key {
+    let key = this.keys.get(step.key);
+    if (key === undefined) this.keys.set(step.key, (key = new Key(step.key)));
+    // Nothing is read of both.
+    if (step.kind === 'read' && step.value === null) return key;
+    const isList = step.kind === 'append' || (step.kind === 'read' && Array.isArray(step.value));
+    key.isList ??= isList;
+    if (key.isList !== isList) {
+      const [expected, found] = isList ? ['a register', 'a list'] : ['a list', 'a register'];
+      const what = `${keyText(key.name)} to be ${expected} as before`;
+      throw new HistoryFormatError(lineOf(transaction), what, found);
+    }
+    return key;
+  }
+
+  private collectWrite(key: Key, { writer, value, step }: Written & { step: number }, own: Own): void {
+    const write = { writer, value, step, isPassing: false };
+    const other = key.writes.get(value);
+    const isVoid = (at: number): boolean => this.graph.transactions[at]?.outcome.status === 'fail';
+    if (other !== undefined && !isVoid(other.writer)) {
+      // Tried again after it had certainly failed.
+      if (isVoid(writer)) return;
+      const again = `${textOf(value)} again, which ${this.name(other.writer)} wrote`;
+      const line = lineOf(this.graph.transactions[writer] as Transaction);
+      throw new HistoryFormatError(line, `each value to be written once to ${keyText(key.name)}`, again);
+    }
+    key.writes.set(value, write);
+    const previous = own.writes.at(-1);
+    if (previous !== undefined) previous.isPassing = true;
+    own.writes.push(write);
+  }
+
+  private collectRead(key: Key, reader: number, step: number, value: Read['value'], own: Own): void {
+    const isOutside = own.writes.length === 0;
+    const read: Read = { reader, step, value, isOutside, writes: own.writes };
+    if ((own.read !== null || !isOutside) && !agrees(key, value, own)) {
+      this.found('internal', () => {
+        const known = own.read === null ? [] : [`read ${textOf(own.read.value)}`];
+        const wrote = own.writes.map((write) => `written ${textOf(write.value)}`);
+        const before = [...known, ...wrote].join(' and ');
+        return [
+          [reader],
+          `${this.name(reader)} read ${keyText(key.name)} as ${textOf(value)} after it had ${before} itself`,
+        ];
+      });
+    }
+    key.reads.push(read);
+    if (isOutside) own.read = read;
+  }
+
+  // --- what is wrong with a single read
+
+  /** Who wrote a value that was read, and thereby has committed; null: nobody who did, and `blame` is who read it. */
+  private writeOf(key: Key, value: Value, blame: () => Read): Write | null {
+    const write = key.writes.get(value);
+    if (write === undefined) {
+      this.found('garbage read', () => {
+        const { reader } = blame();
+        return [
+          [reader],
+          `${this.name(reader)} read ${textOf(value)} in ${keyText(key.name)}, which nobody wrote`,
+        ];
+      });
+      return null;
+    }
+    const { writer } = write;
+    if (this.graph.transactions[writer]?.outcome.status === 'fail') {
+      this.found('G1a', () => {
+        const { reader } = blame();
+        return [
+          [reader, writer],
+          `${this.name(reader)} read ${textOf(value)} in ${keyText(key.name)}, which ${this.name(writer)} wrote, and that had failed`,
+        ];
+      });
+      return null;
+    }
+    this.graph.committed[writer] = 1;
+    return write;
+  }
+
+  private judgeFuture(key: Key, read: Read, isSeen: (value: Value) => boolean): void {
+    const { reader, step } = read;
+    const later = read.writes.find((write) => write.step > step && isSeen(write.value));
+    if (later === undefined) return;
+    this.found('future read', () => {
+      return [
+        [reader],
+        `${this.name(reader)} read ${textOf(later.value)} in ${keyText(key.name)} before it wrote that itself`,
+      ];
+    });
+  }
+
+  private judgePassing(key: Key, write: Write | undefined, { reader }: Read): void {
+    if (write === undefined || !write.isPassing || write.writer === reader) return;
+    this.found('G1b', () => {
+      const writer = this.name(write.writer);
+      return [
+        [reader, write.writer],
+        `${this.name(reader)} read ${keyText(key.name)} when ${writer} had written ${textOf(write.value)}, but not yet all that it wrote there`,
+      ];
+    });
+  }
+
+  /** Two read the same version and both wrote the key: one of them did so without the other's write. */
+  private judgeUpdates(key: Key, versionOf: (read: Read) => unknown): void {
+    const updated = new Map<unknown, Read>();
+    for (const read of key.reads) {
+      if (!read.isOutside || read.writes.length === 0) continue;
+      const version = versionOf(read);
+      const other = updated.get(version);
+      if (other === undefined) updated.set(version, read);
+      else if (other.reader !== read.reader)
+        this.found('lost update', () => {
+          const both = `${this.name(other.reader)} and ${this.name(read.reader)}`;
+          const wrote = [other, read].map(({ writes }) => textOf(writes.at(-1)?.value ?? null)).join(' and ');
+          return [
+            [other.reader, read.reader],
+            `${both} both read ${keyText(key.name)} as ${textOf(read.value)} and then wrote ${wrote}: one did so without the other's`,
+          ];
+        });
+    }
+  }
+
+  // --- lists
+
+  private orderOf(key: Key): ListOrder {
+    let longest: Read | undefined;
+    for (const read of key.reads) if (lengthOf(read.value) > lengthOf(longest?.value)) longest = read;
+    const elements = (longest?.value ?? []) as readonly Value[];
+    const isBlamed = (place: number) => (): Read =>
+      key.reads.find((read) => lengthOf(read.value) > place && isBeginning(read.value, elements)) as Read;
+    const places = new Map<Value, number>();
+    const writes = this.writesOf(key, elements, places, isBlamed);
+    const order = { key, elements, writes, places, isOne: true };
+    for (const read of key.reads) {
+      let own: ReadonlyMap<Value, number> = places;
+      if (!isBeginning(read.value, elements)) {
+        order.isOne = false;
+        own = this.judgeFork(key, read, longest as Read);
+      }
+      const length = lengthOf(read.value);
+      if (read.writes.length > 0) this.judgeFuture(key, read, (value) => (own.get(value) ?? length) < length);
+    }
+    this.judgeDirty(order);
+    return order;
+  }
+
+  /** Who committed each element that was read, null for nobody; `places` gets the place of each. */
+  private writesOf(
+    key: Key,
+    elements: readonly Value[],
+    places: Map<Value, number>,
+    readerOf: (place: number) => () => Read,
+  ): (Write | null)[] {
+    return elements.map((value, place) => {
+      if (!places.has(value)) {
+        places.set(value, place);
+        return this.writeOf(key, value, readerOf(place));
+      }
+      this.found('duplicate elements', () => {
+        const { reader } = readerOf(place)();
+        return [
+          [reader],
+          `${this.name(reader)} read ${keyText(key.name)} as ${textOf(elements.slice(0, place + 1))}, which has ${textOf(value)} twice`,
+        ];
+      });
+      return null;
+    });
+  }
+
+  private judgeFork(key: Key, read: Read, longest: Read): ReadonlyMap<Value, number> {
+    const places = new Map<Value, number>();
+    this.writesOf(key, read.value as readonly Value[], places, () => () => read);
+    this.found('incompatible order', () => {
+      const other = `${this.name(longest.reader)} read it as ${textOf(longest.value)}`;
+      return [
+        [read.reader, longest.reader],
+        `${this.name(read.reader)} read ${keyText(key.name)} as ${textOf(read.value)}, and ${other}: neither is the beginning of the other`,
+      ];
+    });
+    return places;
+  }
+
+  /** What failed must not stay below what was committed. */
+  private judgeDirty({ key, elements, writes }: ListOrder): void {
+    let failed: Write | undefined;
+    elements.forEach((value, place) => {
+      const write = writes[place];
+      if (write === null) failed = key.writes.get(value) ?? failed;
+      else if (write !== undefined && failed !== undefined) {
+        const { writer, value: left } = failed;
+        this.found('dirty update', () => {
+          return [
+            [write.writer, writer],
+            `${this.name(write.writer)} appended ${textOf(value)} to ${keyText(key.name)} behind the ${textOf(left)} of ${this.name(writer)}, which had failed`,
+          ];
+        });
+      }
+    });
+  }
+
+  private addList(order: ListOrder): void {
+    const { graph } = this;
+    const { key, elements, writes, isOne } = order;
+    const atEnd: number[] = [];
+    const { last, next } = neighbours(writes);
+    for (const read of key.reads) {
+      if (!isOne && !isBeginning(read.value, elements)) continue;
+      const { reader, isOutside } = read;
+      const length = lengthOf(read.value);
+      const seen = last[length];
+      if (seen !== undefined) graph.add(seen.writer, reader, wr, key.name, seen.value);
+      if (!isOutside) continue;
+      this.judgePassing(key, seen, read);
+      const missed = next[length];
+      if (missed === undefined) atEnd.push(reader);
+      // What is still to come of the same transaction is told as G1b.
+      else if (isOne && missed.writer !== seen?.writer)
+        graph.add(reader, missed.writer, rw, key.name, seen?.value, missed.value);
+    }
+    this.judgeUpdates(key, (read) => lengthOf(read.value));
+    // Where reads contradict each other nobody knows the order.
+    if (isOne) this.addAppends(order, atEnd);
+  }
+
+  private addAppends({ key, writes, places }: ListOrder, readersOfAll: readonly number[]): void {
+    const { graph } = this;
+    let previous: Write | undefined;
+    for (const write of writes) {
+      if (write === null) continue;
+      if (previous !== undefined)
+        graph.add(previous.writer, write.writer, ww, key.name, previous.value, write.value);
+      previous = write;
+    }
+    if (key.writes.size === places.size) return;
+    const unseen = [...key.writes.values()].filter(
+      ({ writer, value }) => graph.committed[writer] === 1 && !places.has(value),
+    );
+    if (previous !== undefined)
+      for (const { writer, value } of unseen)
+        graph.add(previous.writer, writer, ww, key.name, previous.value, value);
+    graph.addMissed(readersOfAll, unseen, key.name, previous?.value);
+  }
+
+  // --- registers
+
+  private judgeReads(key: Key): void {
+    for (const read of key.reads) {
+      const value = read.value as Value;
+      if (value === null) continue;
+      // What nobody wrote here was there before, or came from somebody who was not recorded: it says nothing about the others (Elle, too).
+      if (!key.writes.has(value)) {
+        this.unwritten++;
+        continue;
+      }
+      const write = this.writeOf(key, value, () => read);
+      this.judgePassing(key, write ?? undefined, read);
+      this.judgeFuture(key, read, (own) => own === value);
+    }
+  }
+
+  private addRegister(key: Key): void {
+    const { graph } = this;
+    const readers = new Map<Value, number[]>();
+    const followers = new Map<Value, Written[]>();
+    const followed = new Set<number>();
+    for (const { reader, value, writes, isOutside } of key.reads) {
+      const seen = value as Value;
+      const write = key.writes.get(seen);
+      if (!isOutside || (seen !== null && (write === undefined || graph.committed[write.writer] === 0)))
+        continue;
+      if (write !== undefined) graph.add(write.writer, reader, wr, key.name, seen);
+      if (write?.isPassing === true) continue;
+      listIn(readers, seen).push(reader);
+      const own = writes.at(-1);
+      if (own === undefined || seen === null) continue;
+      followed.add(reader);
+      listIn(followers, seen).push(own);
+    }
+    const installed = [...key.writes.values()].filter(
+      ({ writer, isPassing }) => !isPassing && graph.committed[writer] === 1,
+    );
+    // What follows nothing else follows the beginning.
+    followers.set(
+      null,
+      installed.filter(({ writer }) => !followed.has(writer)),
+    );
+    for (const [seen, writers] of followers)
+      graph.addMissed(readers.get(seen) ?? [], writers, key.name, seen);
+    this.judgeUpdates(key, (read) => read.value);
+    this.addTimes(key, installed, readers);
+  }
+
+  /** The order of versions that the times tell. */
+  private addTimes(key: Key, installed: readonly Write[], readers: ReadonlyMap<Value, number[]>): void {
+    const { graph } = this;
+    const touches = new Map<number, Touch>();
+    for (const [value, all] of readers)
+      if (value !== null)
+        for (const at of all) if (!touches.has(at)) touches.set(at, { first: value, last: value });
+    for (const { writer, value } of installed)
+      touches.set(writer, { first: touches.get(writer)?.first ?? value, last: value });
+    const later = versionsByTime(graph, touches);
+    const writers = new Map(installed.map((write) => [write.value, write]));
+    for (const [value, behind] of later) {
+      const own = writers.get(value);
+      for (const how of [process, realtime]) {
+        const next = [...behind].flatMap(([each, by]) => (by === how ? (writers.get(each) ?? []) : []));
+        const kind = how | concluded;
+        graph.addMissed(readers.get(value) ?? [], next, key.name, value, kind);
+        for (const write of next) {
+          // Seen again after it had been replaced: the reads tell that better.
+          if (own !== undefined && later.get(write.value)?.has(value) !== true)
+            graph.add(own.writer, write.writer, ww | kind, key.name, value, write.value);
+        }
+      }
+    }
+  }
+}
+
+/** The version that a transaction found, and the one that it left. */
+interface Touch {
+  readonly first: Value;
+  readonly last: Value;
+}
+
+/** Versions that were written at the same time and are told to come before a later one: thousands of clients must not make millions of pairs. */
+const newestMax = 32;
+
+/**
+ * Which versions come behind which, and by which order. In real time a version counts as left behind once somebody has been answered who was
+ * called after it had been seen: what comes later comes behind that one.
+ */
+function versionsByTime(
+  { transactions, timeline }: Dependencies,
+  touches: ReadonlyMap<number, Touch>,
+): Map<Value, Map<Value, number>> {
+  const later = new Map<Value, Map<Value, number>>();
+  const comesBehind = (value: Value, next: Value, how: number): void => {
+    if (value === next) return;
+    let known = later.get(value);
+    if (known === undefined) later.set(value, (known = new Map()));
+    if (known.get(next) !== process) known.set(next, how);
+  };
+  const { callRank, returnRank, ranks } = timeline;
+  const events = [...touches.keys()].flatMap((at) => {
+    const [call, end] = [callRank[at] as number, returnRank[at] as number];
+    return end === ranks
+      ? [{ rank: call, at }]
+      : [
+          { rank: call, at },
+          { rank: end, at },
+        ];
+  });
+  events.sort((a, b) => a.rank - b.rank);
+  const ofProcess = new Map<number, Value>();
+  let newest: { readonly rank: number; readonly value: Value }[] = [];
+  for (const { rank, at } of events) {
+    const { first, last } = touches.get(at) as Touch;
+    const call = callRank[at] as number;
+    const own = (transactions[at] as Transaction).process;
+    if (rank === call) {
+      for (const { value } of newest) comesBehind(value, first, realtime);
+      const previous = ofProcess.get(own);
+      if (previous !== undefined) comesBehind(previous, first, process);
+    } else {
+      newest = newest.filter((each) => each.rank > call && each.value !== last);
+      newest.push({ rank, value: last });
+      if (newest.length > newestMax) newest.shift();
+      ofProcess.set(own, last);
+    }
+  }
+  return later;
+}
+
+// --- values
+
+function listIn<Name, Item>(map: Map<Name, Item[]>, name: Name): Item[] {
+  let list = map.get(name);
+  if (list === undefined) map.set(name, (list = []));
+  return list;
+}
+
+/** For each length of a read: the last committed write in it, and the first behind it. */
+function neighbours(writes: readonly (Write | null)[]): Record<'last' | 'next', (Write | undefined)[]> {
+  const last: (Write | undefined)[] = [undefined];
+  const next: (Write | undefined)[] = [];
+  next[writes.length] = undefined;
+  for (let at = 0; at < writes.length; at++) last.push(writes[at] ?? last[at]);
+  for (let at = writes.length - 1; at >= 0; at--) next[at] = writes[at] ?? next[at + 1];
+  return { last, next };
+}
+
+function lengthOf(value: Value | readonly Value[] | undefined): number {
+  return Array.isArray(value) ? value.length : 0;
+}
+
+function isBeginning(value: Value | readonly Value[], elements: readonly Value[]): boolean {
+  if (value === elements || !Array.isArray(value)) return true;
+  const list = value as readonly Value[];
+  for (let at = 0; at < list.length; at++) if (list[at] !== elements[at]) return false;
+  return true;
+}
+
+/** Whether a read shows what its own transaction had read and written before. */
+function agrees({ isList }: Key, value: Value | readonly Value[], { read, writes }: Own): boolean {
+  const own = writes.map((write) => write.value);
+  if (isList !== true) return value === (own.at(-1) ?? read?.value ?? null);
+  const list = (value ?? []) as readonly Value[];
+  const known = read === null ? list.slice(0, Math.max(0, list.length - own.length)) : (read.value ?? []);
+  const expected = [...(known as readonly Value[]), ...own];
+  return list.length === expected.length && isBeginning(list, expected);
+}
+
+/** Elements of a long list that are shown, at each end. */
+const shownAtEnds = 4;
+
+export function textOf(value: Value | readonly Value[]): string {
+  if (value === null) return 'nothing';
+  if (!Array.isArray(value)) return String(value);
+  const list = value as readonly Value[];
+  const isLong = list.length > 2 * shownAtEnds + 2;
+  const shown = isLong ? [...list.slice(0, shownAtEnds), '...', ...list.slice(-shownAtEnds)] : list;
+  return `[${shown.map(String).join(' ')}]`;
+}
+
+/** In logs without a clock the time of a call is its line. */
+function lineOf({ line, callNs }: Transaction): number {
+  return line ?? callNs;
+}
+
+export function nameOf({ id }: Transaction): string {
+  return `T${id}`;
+}
+
+/** `x`; a key that is a number would be taken for a value. */
+export function keyText(key: string): string {
+  return /^\d/.test(key) ? `key ${key}` : key;
+}

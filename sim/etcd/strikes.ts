@@ -1,0 +1,191 @@
+/**
+ * Strikes: faults that follow what members do, beside whatever a story has in mind. A story's own faults come at random times, and hardly ever in
+ * the few milliseconds in which a member is vulnerable.
+ *
+ *     moment     n2 gives its vote in a term that it knew before
+ *     strike     at a random time within the next millisecond its power fails, and soon again while it recovers
+ *
+ * Each run draws from its seed which moments it waits for, and how many of them it lets pass. What is done is recorded as every other fault is, so a
+ * replay plays the record and draws nothing. Stories that promise something which holds only while nobody disturbs them say so (`calm`).
+ */
+import { nsPerMs } from '../../core/limits.ts';
+import { failpointSites } from '../../core/server/config.ts';
+import type { Story } from '../faults/story.ts';
+import type { CrashMode } from '../world/disk/faults.ts';
+import type { RandomStream } from '../world/random.ts';
+import type { Script } from '../world/script.ts';
+
+/** What a member has just done, or what was done to it. */
+export type Moment =
+  | 'vote'
+  /** In a term that it knew before. */
+  | 'lateVote'
+  | 'lead'
+  /** It has read its disk. */
+  | 'start'
+  /** A sync of its log has begun. */
+  | 'sync'
+  /** A change of the members is in its log. */
+  | 'change'
+  | 'snapshotSaved'
+  | 'snapshotSent'
+  | 'snapshotInstalled'
+  | 'alarm'
+  /** It ended at a failpoint. */
+  | 'failpoint';
+
+/** What is done to the member, and how it comes back. */
+type Strike = (story: Story, member: number) => Script;
+
+interface Ambush {
+  readonly moment: Moment;
+  readonly strike: Strike;
+  /** In so many runs of a hundred. */
+  readonly percent: number;
+  /** Up to so many of these moments pass before. */
+  readonly skipMax: number;
+  /** The strike comes at a random time within this. */
+  readonly withinMs: number;
+}
+
+const ambushes: readonly Ambush[] = [
+  { moment: 'lateVote', strike: powerLosses, percent: 80, skipMax: 0, withinMs: 1 },
+  { moment: 'vote', strike: powerLosses, percent: 15, skipMax: 6, withinMs: 1 },
+  { moment: 'start', strike: powerLosses, percent: 15, skipMax: 5, withinMs: 5 },
+  { moment: 'sync', strike: powerLosses, percent: 10, skipMax: 500, withinMs: 4 },
+  { moment: 'change', strike: powerLosses, percent: 40, skipMax: 9, withinMs: 20 },
+  { moment: 'change', strike: waitingChange, percent: 60, skipMax: 9, withinMs: 0.2 },
+  { moment: 'snapshotSaved', strike: powerLosses, percent: 10, skipMax: 5, withinMs: 10 },
+  { moment: 'snapshotSaved', strike: oneLagsBehind, percent: 15, skipMax: 3, withinMs: 1000 },
+  { moment: 'snapshotSent', strike: powerLosses, percent: 20, skipMax: 2, withinMs: 10 },
+  { moment: 'snapshotInstalled', strike: powerLosses, percent: 20, skipMax: 2, withinMs: 10 },
+  { moment: 'alarm', strike: powerLosses, percent: 30, skipMax: 3, withinMs: 10 },
+  { moment: 'lead', strike: standstill, percent: 10, skipMax: 3, withinMs: 3000 },
+  { moment: 'lead', strike: oldMessages, percent: 20, skipMax: 3, withinMs: 3000 },
+];
+
+/** Failpoints are armed in so many runs of a hundred; of one member, so many of them at most. */
+const failpointsPercent = 20;
+const failpointsMax = 3;
+
+/** A run's ambushes. */
+export class Strikes {
+  private readonly story: Story;
+  private readonly random: RandomStream;
+  private readonly begin: (script: Script, delayNs: number) => void;
+  private waiting: { readonly ambush: Ambush; skip: number }[];
+
+  /** `begin` starts a script beside the story's own. */
+  constructor(story: Story, begin: (script: Script, delayNs: number) => void) {
+    this.story = story;
+    this.random = story.random;
+    this.begin = begin;
+    this.waiting = ambushes
+      .filter(({ percent }) => this.random.chance(percent, 100))
+      .map((ambush) => ({ ambush, skip: this.random.between(0, ambush.skipMax) }));
+    if (this.random.chance(failpointsPercent, 100)) {
+      const anywhere = {
+        moment: 'failpoint',
+        strike: comeBack,
+        percent: 100,
+        skipMax: 0,
+        withinMs: 0,
+      } as const;
+      for (let i = 0; i < failpointsMax; i++) this.waiting.push({ ambush: anywhere, skip: 0 });
+      begin(armSome(story), 1);
+    }
+  }
+
+  pass(moment: Moment, member: number): void {
+    if (!this.waiting.some(({ ambush }) => ambush.moment === moment)) return;
+    const due = this.waiting.find((one) => one.ambush.moment === moment && one.skip-- === 0);
+    if (due === undefined) return;
+    this.waiting = this.waiting.filter((one) => one !== due);
+    const { strike, withinMs } = due.ambush;
+    this.begin(strike(this.story, member), 1 + this.random.below(withinMs * nsPerMs + 1));
+  }
+}
+
+function* armSome(story: Story): Script {
+  yield* story.sleepBetween(1, 8000);
+  const [member = 1] = story.some(1);
+  for (let i = story.random.between(1, failpointsMax); i > 0; i--)
+    story.failpoint(member, story.random.pick(failpointSites), story.random.below(40));
+}
+
+const crashModes: readonly CrashMode[] = ['drop', 'drop', 'tear', 'keep', 'random'];
+
+function* comeBack(story: Story, member: number): Script {
+  yield* story.sleepBetween(1, 500);
+  if (story.members.includes(member)) story.restart(member);
+}
+
+/** Half of the time its power fails again while it recovers, or soon after. */
+function* powerLosses(story: Story, member: number): Script {
+  do {
+    if (!story.isUp(member)) return;
+    story.crash(member, story.random.pick(crashModes));
+    yield* comeBack(story, member);
+    yield* story.sleepBetween(20, 60);
+  } while (story.random.chance(1, 2));
+}
+
+/** A follower learns that a change is committed, can't apply it before its disk goes on, and hears nobody who leads meanwhile. */
+function* waitingChange(story: Story, member: number): Script {
+  const [follower = member] = story.leader() === member ? story.some(1, story.followers()) : [member];
+  const before = story.commitIndex(story.leader());
+  if (!story.stallDisk(follower)) return;
+  yield* story.until(() => story.commitIndex(follower) > before, 500);
+  yield* story.sleepBetween(50, 200);
+  story.isolate(follower);
+  // Longer than any election timeout.
+  yield* story.sleepBetween(2100, 3000);
+  mend(story, follower);
+  story.releaseDisk(follower);
+}
+
+function mend(story: Story, member: number): void {
+  const others = story.others(member);
+  story.release([member], others);
+  story.release(others, [member]);
+}
+
+/** It misses so much that it will need a snapshot; then the power of all fails, and those who come back first need it, too. */
+function* oneLagsBehind(story: Story, member: number): Script {
+  const [late] = story.some(1, story.others(member));
+  if (late === undefined) return;
+  const others = story.others(late);
+  story.isolate(late);
+  yield* story.sleepBetween(1000, 4000);
+  const all = story.members.filter((each) => story.isUp(each));
+  for (const each of all) story.crash(each, story.random.pick(crashModes));
+  mend(story, late);
+  for (const each of [late, ...story.random.shuffle(others)]) {
+    if (all.includes(each)) story.restart(each);
+    yield* story.sleepBetween(0, all.indexOf(each) === all.length - 2 ? 3000 : 20);
+  }
+}
+
+/** It stands still until somebody else leads, and goes on as if nothing had happened; clients reach it before the others do. */
+function* standstill(story: Story, member: number): Script {
+  if (!story.isUp(member) || story.isPaused(member)) return;
+  story.pause(member);
+  story.isolate(member);
+  yield* story.until(() => ![0, member].includes(story.leader()), 4000);
+  yield* story.sleepBetween(0, 4000);
+  story.resume(member);
+  yield* story.sleepBetween(100, 2000);
+  mend(story, member);
+}
+
+/** A leader is cut off with entries that nobody else has. When it is back, what the new one had sent comes again and again. */
+function* oldMessages(story: Story, member: number): Script {
+  story.isolate(member);
+  yield* story.sleepBetween(500, 3000);
+  mend(story, member);
+  for (let i = 0; i < 8; i++) {
+    yield* story.sleepBetween(1, i < 4 ? 4 : 1000);
+    for (const type of ['MsgApp', 'MsgAppResp', 'MsgHeartbeatResp'] as const)
+      story.repeat(story.members, story.members, type, story.random.between(1, 8));
+  }
+}

@@ -1,0 +1,39 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { expect, it, onTestFinished } from 'vitest';
+import { runScenario } from '../../scenarios/any_run.ts';
+import { allStories } from '../../scenarios/catalogue.ts';
+import { exampleStore } from '../system/example.ts';
+import { describePage } from './page_stage.ts';
+
+const oneOfEach = allStories.filter(({ name }) =>
+  ['multiraft-coordinators', 'redis-failover', 'swim-slow', 'zookeeper'].includes(name),
+);
+
+describePage('other systems in the page', (stage) => {
+  it.each(oneOfEach)('a link to $name has the digest that Node finds', async (scenario) => {
+    const { page, errors } = await stage.browser.open(
+      `${stage.home}#scenario=${scenario.name}&seed=2&durationMs=4000`,
+    );
+    await page.waitForSelector('.run');
+    expect(await page.locator('.facts code').first().textContent()).toBe(
+      runScenario({ scenario, seed: '2', durationMs: 4000 }).info.digest,
+    );
+    expect(errors).toEqual([]);
+    await page.close();
+  });
+
+  it('one of one’s own runs live, and is offered nothing that only etcd can do', async () => {
+    const server = spawn(process.execPath, ['tools/viz.mjs', exampleStore().file]);
+    onTestFinished(() => void server.kill());
+    const said = String(await once(server.stdout, 'data'));
+    const { page, errors } = await stage.browser.open(/http\S+/.exec(said)?.[0] ?? said);
+    await page.locator('.stage').click({ button: 'right', position: { x: 300, y: 90 } });
+    await page.getByRole('menuitem').first().waitFor();
+    const offered = (await page.getByRole('menuitem').allTextContents()).join('\n');
+    expect(offered).toContain('power loss');
+    expect(offered).not.toContain('put a key');
+    expect(errors).toEqual([]);
+    await page.close();
+  });
+});

@@ -1,0 +1,93 @@
+/* oxlint-disable no-console -- the example in the documents prints what it found */
+import { readFileSync } from 'node:fs';
+import { expect, it, vi } from 'vitest';
+import {
+  bagModel,
+  type Call,
+  calls,
+  counterModel,
+  HistoryFormatError,
+  impossible,
+  judge,
+  judgeHistory,
+  type Model,
+} from '../../sim/checkers/api.ts';
+
+const source = (path: string): string[] =>
+  readFileSync(new URL(path, import.meta.url), 'utf8')
+    .split('\n')
+    .map((line) => line.trim());
+
+it('the example in the documents does what it says', () => {
+  const log = vi.spyOn(console, 'log').mockReturnValue();
+  const counter: Model<number, 'add' | 'read', number> = {
+    initial: 0,
+    step: (now, input, answer) => {
+      if (input === 'add') return now + 1;
+      return answer === undefined || answer === now ? now : impossible;
+    },
+  };
+  const history = calls([
+    { client: 'a', input: 'add', start: 0, end: 5 },
+    { client: 'b', input: 'read', output: 0, start: 6, end: 7 },
+  ]);
+  const { verdict, violations } = judgeHistory(history, counter, { stepsMax: 1_000_000 });
+  console.log(verdict, violations[0]?.sentence); // violation: the read has no place in any order
+  expect(log.mock.calls).toEqual([
+    ['violation', expect.stringMatching(/^"read" = 0 by b.* has no place in any order/)],
+  ]);
+  const document = source('../../docs/CHECKERS.md');
+  const from = document.findIndex((line) => line.startsWith('const counter'));
+  const example = document.slice(from, document.indexOf('```', from));
+  expect(example.length).toBeGreaterThan(10);
+  expect(source('api.test.ts').join('\n')).toContain(example.join('\n'));
+});
+
+const counter = counterModel();
+
+it('a program’s own calls are judged by a model of its own, in any order and with any clock', () => {
+  const add = { client: 'a', input: { f: 'add' }, start: 0, end: 0.5 };
+  const read = (output: number, start: number) =>
+    ({ client: 'b', input: { f: 'read' }, output, start, end: start + 1 }) as const;
+  const verdict = (...list: readonly Call<{ readonly f: string }, number>[]): string =>
+    judgeHistory(calls(list), counter, { stepsMax: 1000 }).verdict;
+  expect(verdict(read(1, 2), add)).toBe('linearizable');
+  expect(verdict(read(0, 2), add)).toBe('violation');
+  // It began when the other ended.
+  expect(verdict(read(0, 0.5), add)).toBe('linearizable');
+  expect(verdict(read(0, 2), { ...add, failed: true })).toBe('linearizable');
+  expect(verdict(read(0, 2), { client: 'a', input: { f: 'add' }, start: 0 })).toBe('linearizable');
+});
+
+it('a recorded history is read and judged in one step', () => {
+  const text =
+    '{:process 0, :type :invoke, :f :write, :value 1}\n{:process 0, :type :ok, :f :write, :value 1}\n';
+  expect(judge(text)).toMatchObject({ verdict: 'linearizable', operations: 1 });
+  expect(() => judge('{"nonsense": ')).toThrow(HistoryFormatError);
+});
+
+it('forty lost writes do not hide a stale read from a model of one’s own', () => {
+  const register: Model<number, number | 'read', number> = {
+    initial: 0,
+    step: (now, input, answer) => (input === 'read' ? (answer === now ? now : impossible) : input),
+  };
+  const lost = Array.from({ length: 40 }, (_, i) => ({ client: i, input: 100 + i, start: 0 }));
+  const seen = [
+    { client: 'a', input: 1, output: 1, start: 1, end: 2 },
+    { client: 'a', input: 'read', output: 0, start: 3, end: 4 },
+  ] as const;
+  expect(judgeHistory(calls([...lost, ...seen]), register, { stepsMax: 100_000 }).verdict).toBe('violation');
+});
+
+it('a look into a bag takes nothing out', () => {
+  const history = calls(
+    ['enqueue', 'peek', 'dequeue'].map((f, i) => ({
+      client: 1,
+      input: { f, value: 1 },
+      output: 1,
+      start: 2 * i,
+      end: 2 * i + 1,
+    })),
+  );
+  expect(judgeHistory(history, bagModel, { stepsMax: 1000 }).verdict).toBe('linearizable');
+});

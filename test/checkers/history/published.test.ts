@@ -1,0 +1,200 @@
+/**
+ * Histories that elle-cli is tested with, and what Elle, Knossos and Jepsen's own checkers say of them. Each line is an operation from its call to its
+ * answer, unless it says `invoke`.
+ */
+import { expect, it } from 'vitest';
+import { judgeRecorded, parseRecorded } from '../../../sim/checkers/judge.ts';
+
+type Example = readonly [name: string, isRight: boolean, ...events: readonly string[]];
+
+const lists: readonly Example[] = [
+  ['appends only', true, '0 ok [:append 1 1]', '0 ok [:append 1 2]'],
+  ['a read without an answer', true, '0 ok [:append 1 1]', '0 info [:r 1 nil]'],
+  ['nothing there', true, '0 ok [:r 1 []]'],
+  ['three processes', true, '0 ok [:append 1 1]', '1 ok [:append 1 2]', '2 ok [:r 1 [1 2]]'],
+  [
+    'G0',
+    false,
+    '0 ok [:append 1 1] [:append 2 1]',
+    '1 ok [:append 1 2] [:append 2 2]',
+    '2 ok [:r 1 [1 2]] [:r 2 [2 1]]',
+  ],
+  ['G1a', false, '0 fail [:append 1 1]', '1 ok [:append 1 2]', '2 ok [:r 1 [1 2]]'],
+  [
+    'G1b',
+    false,
+    '0 ok [:append 1 1] [:append 1 2] [:append 1 3]',
+    '2 ok [:r 1 [1 2]]',
+    '3 ok [:r 1 [1 2 3]]',
+  ],
+  ['a stale read', false, '0 ok [:append 1 1]', '1 ok [:append 1 2]', '2 ok [:r 1 [1]]'],
+  ['G1c', false, '0 ok [:append 1 1] [:r 2 [1]]', '1 ok [:append 1 2] [:append 2 1]', '2 ok [:r 1 [1 2]]'],
+  [
+    'G-single',
+    false,
+    '0 ok [:append 1 1] [:append 2 1]',
+    '1 ok [:append 1 2] [:r 2 []]',
+    '2 ok [:r 1 [1 2]]',
+  ],
+  ['G2', false, '0 ok [:append 1 1] [:r 2 []]', '1 ok [:append 2 1] [:r 1 []]'],
+  [
+    'incompatible order',
+    false,
+    '0 ok [:append 1 1]',
+    '0 ok [:append 1 3]',
+    '1 ok [:r 1 [1 3]]',
+    '0 ok [:append 1 2]',
+    '1 ok [:r 1 [1 2 3]]',
+  ],
+  [
+    'lost update',
+    false,
+    '0 ok [:append 1 0]',
+    '1 ok [:r 1 [0]] [:append 1 1]',
+    '2 ok [:r 1 [0]] [:append 1 2]',
+  ],
+  ['future read', false, '0 ok [:r 1 [1]] [:append 1 1]'],
+  ['duplicate elements', false, '0 ok [:append 1 1]', '1 ok [:r 1 [1 1]]'],
+  ['two reads in one', false, '0 ok [:append 1 1] [:append 1 2]', '1 ok [:r 1 [1]] [:r 1 [1 2]]'],
+  ['two reads', false, '0 ok [:append 1 1]', '1 ok [:append 1 2]', '2 ok [:r 1 [1]] [:r 1 [1 2]]'],
+  ['its own append is missing', false, '0 ok [:append 1 1]', '1 ok [:append 1 2] [:r 1 [1]]'],
+];
+const registers: readonly Example[] = [
+  ['a value that nobody wrote', true, '0 ok [:w :x 2]', '0 ok [:r :x 3]', '0 ok [:r :x 2]'],
+  ['its own write', true, '0 ok [:w :x 1]', '1 ok [:r :x 1] [:r :x 1]'],
+  ['the last write', true, '0 ok [:w :x 1]', '0 ok [:w :x 2]', '0 ok [:r :x 2]'],
+  ['nothing', true, '0 ok [:r :x nil]'],
+  [
+    'writes that follow reads',
+    true,
+    '0 ok [:r :x nil] [:w :x 1]',
+    '1 ok [:r :x 1] [:w :x 2]',
+    '2 ok [:r :x 5]',
+  ],
+  [
+    'reads without an answer',
+    true,
+    '0 ok [:w :x 1]',
+    '1 info [:r :x 1]',
+    '2 info [:r :x 1]',
+    '3 invoke [:r :x 2]',
+  ],
+  ['internal', false, '0 ok [:w :x 2] [:r :x 3]'],
+  ['G1a', false, '0 fail [:w :x 2]', '1 ok [:r :x 2]'],
+  ['G1b', false, '0 ok [:w :x 1] [:w :x 2]', '1 ok [:r :x 1]'],
+  ['lost update', false, '0 ok [:w :x 0]', '1 ok [:r :x 0] [:w :x 1]', '2 ok [:r :x 0] [:w :x 2]'],
+  ['G-single', false, '0 ok [:w :x 1]', '1 ok [:r :x 1] [:w :y 1]', '2 ok [:r :y 1] [:r :x nil]'],
+  ['G2', false, '0 ok [:r :x nil] [:w :y 1]', '1 ok [:r :y nil] [:w :x 1]'],
+  ['G1c-process', false, '0 ok [:r :x 1]', '0 ok [:w :x 1]'],
+];
+
+const event = (process: string, type: string, verb: string, value: string): string =>
+  `{:process ${process}, :type :${type}, ${verb === '' ? '' : `:f :${verb}, `}:value ${value}}`;
+const judged = (text: string): string => judgeRecorded(parseRecorded(text), { stepsMax: 10_000 }).verdict;
+
+const examples = [...lists, ...registers].map(([name, isRight, ...events]) => ({ name, isRight, events }));
+
+it.each(examples)('$name: $isRight, $events', ({ isRight, events }) => {
+  const text = events.flatMap((each) => {
+    const [, process = '', type = '', steps = ''] = /^(\d+) (\w+) (.*)$/.exec(each) ?? [];
+    const call = event(process, 'invoke', '', `[${steps}]`);
+    return type === 'invoke' ? [call] : [call, event(process, type, '', `[${steps}]`)];
+  });
+  expect(judged(text.join('\n'))).toBe(isRight ? 'linearizable' : 'violation');
+});
+
+const whole = (verb: string, process: number, asked: string, answer = asked): string[] => [
+  event(String(process), 'invoke', verb, asked),
+  event(String(process), 'ok', verb, answer),
+];
+const parts = [0, 1, 2, 3].flatMap((part) => whole('add', 0, `[0 "0_${part}"]`));
+const tables = '[[:r 0 nil] [:r 1 nil] [:r 2 nil]]';
+
+const zeros = '[[:read :x nil] [:read :y nil]]';
+
+it.each<readonly [model: string, verdict: string, text: readonly string[]]>([
+  ['sequential', 'linearizable', [...parts, ...whole('read', 1, '[0 nil]', '[0 ["0_3" "0_2" "0_1" "0_0"]]')]],
+  ['sequential', 'linearizable', [...parts, ...whole('read', 1, '[0 nil]', '[0 [nil "0_2" "0_1" "0_0"]]')]],
+  ['sequential', 'linearizable', [...parts, ...whole('read', 1, '[0 nil]', '[0 [nil nil nil nil]]')]],
+  ['sequential', 'violation', [...parts, ...whole('read', 1, '[0 nil]', '[0 ["0_3" "0_2" nil nil]]')]],
+  // As CockroachDB's, TiDB's and Dgraph's tests write it.
+  ['sequential', 'linearizable', [...whole('write', 0, '7'), ...whole('read', 1, '7', '[7 [nil "7_0"]]')]],
+  ['sequential', 'violation', [...whole('write', 0, '7'), ...whole('read', 1, '7', '[7 ["7_1" nil]]')]],
+  [
+    'comments',
+    'violation',
+    [
+      event('0', 'invoke', 'read', 'nil'),
+      ...whole('write', 1, '425'),
+      ...whole('write', 1, '430'),
+      event('0', 'ok', 'read', '#{2 10 15 430}'),
+    ],
+  ],
+  [
+    'long-fork',
+    'violation',
+    [
+      ...whole('read', 0, tables, '[[:r 0 1] [:r 1 1] [:r 2 nil]]'),
+      ...whole('read', 0, tables, '[[:r 2 1] [:r 0 1] [:r 1 nil]]'),
+    ],
+  ],
+  [
+    'set',
+    'linearizable',
+    [...whole('add', 0, '0'), ...whole('add', 0, '1'), ...whole('read', 0, 'nil', '[0 1]')],
+  ],
+  // Elements are [0 0] and [0 1], and 0 and 1 are read.
+  [
+    'set',
+    'violation',
+    [...whole('add', 0, '[0 0]'), ...whole('add', 0, '[0 1]'), ...whole('read', 0, '[0 nil]', '[0 1 2]')],
+  ],
+  // Knossos: registers.
+  [
+    'registers',
+    'violation',
+    [
+      event('1', 'invoke', 'read', 'nil'),
+      event('101', 'invoke', 'write', '3'),
+      event('101', 'fail', 'write', '3'),
+      event('1', 'ok', 'read', '3'),
+    ],
+  ],
+  [
+    'registers',
+    'violation',
+    [
+      ...whole('write', 0, '0'),
+      event('1', 'invoke', 'read', 'nil'),
+      event('2', 'invoke', 'write', '4'),
+      event('1', 'ok', 'read', '3'),
+      event('2', 'ok', 'write', '4'),
+      ...whole('read', 3, 'nil', '4'),
+    ],
+  ],
+  ['registers', 'violation', whole('read', 0, '1')],
+  ['registers', 'linearizable', whole('read', 0, '0')],
+  [
+    'multi-register',
+    'linearizable',
+    [
+      event('2', 'invoke', 'txn', zeros),
+      event('4', 'invoke', 'txn', '[[:write :y 2]]'),
+      event('1', 'invoke', 'txn', '[[:write :x 0]]'),
+      event('2', 'ok', 'txn', '[[:read :x 0] [:read :y 0]]'),
+      event('4', 'ok', 'txn', '[[:write :y 2]]'),
+      event('1', 'ok', 'txn', '[[:write :x 0]]'),
+      ...whole('txn', 3, zeros, '[[:read :x 0] [:read :y 2]]'),
+    ],
+  ],
+  ['bank', 'linearizable', whole('read', 0, 'nil', '{0 10, 1 10, 2 10}')],
+  [
+    'bank',
+    'violation',
+    [...whole('read', 0, 'nil', '{0 100, 7 0, 1 0}'), ...whole('read', 0, 'nil', '{0 101, 7 -1, 1 0}')],
+  ],
+  ['counter', 'linearizable', [...whole('add', 0, '1'), ...whole('add', 0, '1')]],
+])('%s: %s, %j', (model, verdict, text) => {
+  const found = judgeRecorded(parseRecorded(text.join('\n')), { stepsMax: 10_000 });
+  expect([found.model, found.verdict]).toEqual([model, verdict]);
+});

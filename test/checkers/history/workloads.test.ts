@@ -1,0 +1,371 @@
+import { describe, expect, it } from 'vitest';
+import { isolation, type JepsenHistory, modelsOf } from '../../../sim/checkers/history/jepsen.ts';
+import { judgeRecorded, parseRecorded } from '../../../sim/checkers/judge.ts';
+import { runs } from '../../runs.ts';
+import { drawFrom } from '../linearizability/histories.ts';
+import { expectAgreement, type Sample } from '../objects/definition.ts';
+
+const judged = (text: string, model?: string): readonly [string, string] => {
+  const options = { stepsMax: 10_000, ...(model === undefined ? {} : { model }) };
+  const judgement = judgeRecorded(parseRecorded(text), options);
+  return [judgement.model, judgement.verdict];
+};
+
+/** `0 ok read 3` for a call and its answer; `0 invoke read nil` where others come between. */
+const ednOf = (events: readonly string[]): string =>
+  events
+    .flatMap((event) => {
+      const [, process, type, verb, value = 'nil'] = /^(\d+) (\w+) (\S+) ?(.*)$/.exec(event) ?? [];
+      const map = (own: string, said: string): string =>
+        `{:process ${process}, :type :${own}, :f :${verb}, :value ${said === '' ? 'nil' : said}}`;
+      return type === 'done' ? [map('invoke', value), map('ok', value)] : [map(type as string, value)];
+    })
+    .join('\n');
+
+describe('a history of', () => {
+  it.each([
+    [
+      'registers',
+      ['0 done write 1', '0 invoke cas [1 2]', '0 fail cas [1 2]', '1 done read 1'],
+      '1 done read 7',
+    ],
+    [
+      'registers',
+      ['0 invoke write 5', '0 fail write 5', '0 done read 0', '0 done write 1', '1 done read 1'],
+      '1 done read 0',
+    ],
+    ['registers', ['0 done write [a 1]', '0 done write [b 2]', '1 done read [a 1]'], '1 done read [b 1]'],
+    [
+      'multi-register',
+      ['0 done txn [[:read :x 0] [:read :y 0]]', '0 done txn [[:write :x 1]]'],
+      '0 done txn [[:read :x 0]]',
+    ],
+    [
+      'strict-serializable',
+      ['0 done txn [[:append 1 2]]', '0 done txn [[:r 1 [2]]]'],
+      '0 done txn [[:r 1 []]]',
+    ],
+    // Values that come again.
+    [
+      'multi-register',
+      ['0 done txn [[:w x 1]]', '0 done txn [[:w x 2]]', '0 done txn [[:w x 1]]', '1 done txn [[:r x 1]]'],
+      '1 done txn [[:r x 2]]',
+    ],
+    ['bank', ['0 done read {0 5, 1 0}'], '0 done read {0 5, 1 nil}'],
+    // Tried again after it had failed: that was no write.
+    [
+      'strict-serializable',
+      ['0 invoke txn [[:w 1 2]]', '0 fail txn [[:w 1 2]]', '0 done txn [[:w 1 2]]', '0 done txn [[:r 1 2]]'],
+      '0 done txn [[:r 1 nil]]',
+    ],
+    ['strict-serializable', ['0 done txn [[:w 1 2]]', '0 done txn [[:r 1 2]]'], '0 done txn [[:r 1 nil]]'],
+    // A register that began at 0, while somebody was writing already.
+    [
+      'registers',
+      ['0 invoke write 1', '1 invoke read', '1 ok read 0', '0 ok write 1', '1 done write 0', '1 done read 0'],
+      '1 done read 1',
+    ],
+    ['registers', ['0 invoke write 1', '1 invoke read', '1 ok read nil', '0 ok write 1'], '1 done read 0'],
+    ['registers', ['0 invoke write 1', '1 done read 0', '0 ok write 1'], '1 done read 7'],
+    [
+      'linearizable-set',
+      ['0 done add 1', '0 done remove 1', '0 invoke read', '0 ok read #{}'],
+      '0 done read #{1}',
+    ],
+    ['mutex', ['0 done acquire', '0 done release', '1 done acquire'], '0 done acquire'],
+    [
+      'unordered-queue',
+      ['0 done enqueue 1', '0 done enqueue 2', '0 invoke dequeue', '0 ok dequeue 2'],
+      '0 done dequeue 2',
+    ],
+    ['total-queue', ['0 done enqueue 1', '0 invoke drain', '0 ok drain [1]'], '0 done enqueue 2'],
+    ['total-queue', ['0 done enqueue 1', '0 invoke drain', '0 ok drain [1]'], '0 done enqueue 1'],
+    ['set', ['0 done add 1', '0 invoke read', '0 ok read #{1}'], '0 done read #{}'],
+    // Nobody was told that it is there, but somebody saw it.
+    ['set', ['0 invoke add 1', '0 info add 1', '1 done read #{1}'], '1 invoke read\n1 ok read #{}'],
+    ['set', ['0 done broadcast 1', '0 invoke read', '0 ok read [1]'], '0 done read [1 1]'],
+    [
+      'set',
+      [
+        '0 done add [a 1]',
+        '0 done add [b 1]',
+        '0 invoke read [a nil]',
+        '0 ok read [a [1]]',
+        '0 invoke read [b nil]',
+        '0 ok read [b [1]]',
+      ],
+      '0 invoke read [b nil]\n0 ok read [b []]',
+    ],
+    ['counter', ['0 done add 1', '0 done add 1', '0 invoke read', '0 ok read 2'], '0 done read 1'],
+    [
+      'counter',
+      ['0 done add [a 1]', '0 done add [b 5]', '0 invoke read [a nil]', '0 ok read [a 1]'],
+      '0 invoke read [b nil]\n0 ok read [b 1]',
+    ],
+    [
+      'bank',
+      ['0 done transfer {:from 0, :to 1, :amount 5}', '0 done read {0 5, 1 5}'],
+      '0 done read {0 5, 1 6}',
+    ],
+    ['unique-ids', ['0 done generate "a"', '1 done generate "b"'], '0 done generate "a"'],
+    [
+      'long-fork',
+      ['0 done write [[:w 1 1]]', '0 done read [[:r 1 1] [:r 2 nil]]'],
+      '1 done read [[:r 2 1] [:r 1 nil]]',
+    ],
+    [
+      'watch',
+      ['0 done write 0', '1 done watch {:revision 2, :log [0 1]}'],
+      '2 done final-watch {:revision 2, :log [1 0]}',
+    ],
+    ['comments', ['0 done write 1', '0 done write 2', '0 invoke read', '0 ok read #{1}'], '1 done read #{2}'],
+    ['echo', ['0 done echo "a"'], '0 invoke echo "b"\n0 ok echo "c"'],
+    [
+      'kafka',
+      [
+        '0 invoke send [[:send 7 1] [:send 7 2]]',
+        '0 ok send [[:send 7 [0 1]] [:send 7 [1 2]]]',
+        '1 done poll [[:poll {7 [[0 1] [1 2]]}]]',
+      ],
+      '2 done poll [[:poll {7 [[0 2]]}]]',
+    ],
+    [
+      'kafka',
+      ['1 done assign [7]', '0 done send [[:send 7 [0 1]]]', '1 done poll [[:poll {7 [[0 1]]}]]'],
+      '1 done poll [[:poll {7 [[0 1]]}]]',
+    ],
+  ])('%s is told from others, and judged: %j', (model, right, lie) => {
+    expect(judged(ednOf(right))).toEqual([model, 'linearizable']);
+    expect(judged(ednOf([...right, ...lie.split('\n')]))).toEqual([model, 'violation']);
+  });
+
+  it('queues may be held to more than they are by themselves, and to nothing else', () => {
+    const queue = ednOf(['0 done enqueue 1', '0 done enqueue 2', '0 invoke dequeue', '0 ok dequeue 2']);
+    expect(judged(queue, 'fifo-queue')).toEqual(['fifo-queue', 'violation']);
+    expect(() => judged(queue, 'stack')).toThrow(
+      "Jepsen's EDN can only be judged as unordered-queue or fifo-queue or",
+    );
+    expect(() => judged(ednOf(['0 done enqueue 1', '0 done acquire']))).toThrow(
+      'line 3: expected operations of one workload',
+    );
+    expect(() => judged(ednOf(['0 done fly 1']))).toThrow('line 1: expected :f of a known workload');
+  });
+});
+
+describe("Maelstrom's counters", () => {
+  const event = (type: string, f: string, value: string): string =>
+    `{:process 0, :type :${type}, :f :${f}, :value ${value}, :final? ${String(f === 'read' && value !== '0')}}`;
+  const text = (last: number): string =>
+    [
+      [
+        event('invoke', 'add', '3'),
+        event('ok', 'add', '3'),
+        event('invoke', 'add', '-1'),
+        event('info', 'add', '-1'),
+      ],
+      [event('invoke', 'read', '0'), event('ok', 'read', '0')],
+      [event('invoke', 'read', 'nil'), event('ok', 'read', String(last))],
+    ]
+      .flat()
+      .join('\n');
+
+  it('are right in the end: what was read before may be old', () => {
+    expect(judged(text(3))).toEqual(['eventual-counter', 'linearizable']);
+    expect(judged(text(2))[1]).toBe('linearizable');
+    expect(judged(text(1))[1]).toBe('violation');
+  });
+});
+
+it('a register may have begun with nothing or with 0, whichever explains what was seen', () => {
+  type Ask = readonly [verb: string, ...rest: readonly number[]];
+  /** Until somebody looks nobody knows. */
+  const unseen = -1;
+  const sample: Sample<number | null, Ask, number | boolean | null> = {
+    initial: unseen,
+    answers: (held, [verb, old = 0, next = old]) => {
+      if (verb === 'write') return [[null, old]];
+      const possible = held === unseen ? [null, 0] : [held];
+      if (verb === 'read') return possible.map((each) => [each, each] as const);
+      return possible.includes(old) ? [[true, next]] : [];
+    },
+    inputs: (draw) => [['read'], ['write', draw(2)], ['cas', draw(2), draw(2)]][draw(3)] as unknown as Ask,
+    lie: ({ input }, draw) =>
+      input[0] === 'read' ? { output: [null, 0, 1][draw(3)] as number | null } : { callNs: 0, returnNs: 9 },
+  };
+  const line = (type: string, at: number, [verb, ...rest]: Ask, value: number | boolean | null): string => {
+    const asked = verb === 'cas' ? `[${rest.join(' ')}]` : String(rest[0]);
+    return `{:process ${at}, :type :${type}, :f :${verb}, :value ${verb === 'read' ? String(value ?? 'nil') : asked}}`;
+  };
+  expectAgreement(
+    sample,
+    (history) => {
+      const events = history.flatMap(({ input, output, callNs, returnNs }, at) => [
+        { ns: callNs, order: 0, text: line('invoke', at, input, null) },
+        ...(output === undefined ? [] : [{ ns: returnNs, order: 1, text: line('ok', at, input, output) }]),
+      ]);
+      events.sort((a, b) => a.ns - b.ns || a.order - b.order);
+      // Somebody writes from the beginning on, and nobody ever sees it.
+      const first = line('invoke', 99, ['write', 9], null);
+      return judged([first, ...events.map(({ text }) => text)].join('\n'))[1] === 'linearizable';
+    },
+    runs(300, 30_000),
+  );
+});
+
+describe('without a common time', () => {
+  /** Each process counts its own. */
+  const text = (...events: readonly (readonly [process: number, verb: string, value: string])[]): string => {
+    const counts = new Map<number, number>();
+    return events
+      .map(([process, verb, value]) => {
+        const index = (counts.get(process) ?? 0) + 1;
+        counts.set(process, index);
+        return ['invoke', 'ok']
+          .map(
+            (type) => `{:process ${process}, :index ${index}, :type :${type}, :f :${verb}, :value ${value}}`,
+          )
+          .join('\n');
+      })
+      .join('\n');
+  };
+
+  it('only the order of each process counts', () => {
+    expect(judged(text([1, 'write', '5'], [2, 'read', 'nil'], [2, 'read', '5']))[1]).toBe('linearizable');
+    expect(judged(text([1, 'write', '5'], [2, 'read', '5'], [2, 'read', 'nil']))[1]).toBe('violation');
+    expect(judged(text([1, 'acquire', 'nil'], [2, 'acquire', 'nil'], [1, 'release', 'nil']))[1]).toBe(
+      'linearizable',
+    );
+    expect(judged(text([1, 'add', '1'], [2, 'read', '#{}']))[1]).toBe('unknown');
+  });
+
+  it('registers have to fit together', () => {
+    // Each alone would do: x was written behind its read, and so was y.
+    const crossed = [
+      [1, 'write', '[x 1]'],
+      [1, 'read', '[y nil]'],
+      [2, 'write', '[y 1]'],
+      [2, 'read', '[x nil]'],
+    ] as const;
+    expect(judged(text(...crossed))[1]).toBe('violation');
+    expect(judged(text(...crossed.slice(0, 3), [2, 'read', '[x 1]']))[1]).toBe('linearizable');
+  });
+});
+
+describe('odd values', () => {
+  const values = [
+    'nil 1 "a" :a [] [1 2] [a nil] #{1} {} {0 1} true -3 2.5 [[]] [[nil]] [1]'.split(' '),
+    ['{:revision nil, :log 4}', '{:from 0}', '[[:r 1 nil]]', '[[:append 1 2]]', '[[:write x 1] [:read y 0]]'],
+    ['[[:send 7 [0 1]]]', '[[:poll]]', '[[:poll {7 4}]]', '[[:poll {7 [[0 1]]}]]', '[[:send]]'],
+  ].flat();
+  const verbs = [
+    ['read', 'write', 'cas'],
+    ['txn'],
+    ['txn', 'poll', 'send', 'assign'],
+    ['acquire', 'release'],
+    ['enqueue', 'dequeue', 'drain'],
+    ['push', 'pop'],
+    ['add', 'read'],
+    ['transfer', 'read'],
+    ['write', 'watch'],
+  ];
+
+  it('are judged, or refused with a sentence', () => {
+    for (let seed = 1; seed <= runs(300, 30_000); seed++) {
+      const draw = drawFrom(seed);
+      const pick = <Item>(items: readonly Item[]): Item => items[draw(items.length)] as Item;
+      const [own, few] = [pick(verbs), [pick(values), pick(values), pick(values)]];
+      const events = Array.from({ length: 2 + draw(5) }, () => {
+        const [process, verb] = [draw(3), pick(own)];
+        return ['invoke', pick(['ok', 'ok', 'info', 'fail'])].map(
+          (type) => `{:process ${process}, :type :${type}, :f :${verb}, :value ${pick(few)}}`,
+        );
+      });
+      const text = events.flat().join('\n');
+      try {
+        const { jepsen } = parseRecorded(text) as { readonly jepsen: JepsenHistory };
+        const model = pick(modelsOf(jepsen));
+        judged(text, model === isolation ? 'serializable' : model);
+      } catch (error) {
+        expect((error as Error).name, text).toMatch(/^(?:HistoryFormat|Judge)Error$/);
+      }
+    }
+  });
+});
+
+describe('all forms of the same history', () => {
+  const events = [
+    ['invoke', 'write', '1'],
+    ['ok', 'write', '1'],
+    ['invoke', 'read', 'null'],
+  ] as const;
+  const json = (read: number): string[] =>
+    [...events, ['ok', 'read', String(read)] as const].map(
+      ([type, f, value]) => `{"type":"${type}","f":"${f}","value":${value},"process":0}`,
+    );
+  const edn = (read: number): string[] =>
+    [...events, ['ok', 'read', String(read)] as const].map(
+      ([type, f, value]) => `{:type :${type}, :f :${f}, :value ${value.replace('null', 'nil')}, :process 0}`,
+    );
+
+  it.each([
+    ['maps in a vector', (read: number) => `[${edn(read).join('\n')}]`],
+    ['maps in a list behind a comment', (read: number) => `; a test\n(${edn(read).join(' ')})`],
+    [
+      'records',
+      (read: number) =>
+        edn(read)
+          .map((each) => `#jepsen.history.Op${each}`)
+          .join('\n'),
+    ],
+    ['maps with some left out', (read: number) => edn(read).join('\n#_{:type :ok, :a [{}]} #_#_1 2\n')],
+    ['maps without processes', (read: number) => edn(read).join('\n').replaceAll(', :process 0', '')],
+    [
+      'maps among those of the nemesis',
+      (read: number) => edn(read).join('\n{:process :nemesis, :type :info, :f :start}\n'),
+    ],
+    ['JSON in an array', (read: number) => `[\n${json(read).join(',\n')}]`],
+    ['JSON lines', (read: number) => json(read).join('\n')],
+    ['indented JSON', (read: number) => JSON.stringify(JSON.parse(`[${json(read).join()}]`), null, 2)],
+  ])('are read: %s', (_name, written) => {
+    expect(judged(written(1))).toEqual(['registers', 'linearizable']);
+    expect(judged(written(2))).toEqual(['registers', 'violation']);
+  });
+});
+
+describe('examples of elle-cli', () => {
+  const txn = (process: number, index: number, steps: string): string =>
+    `{ :process ${process}, :index ${index}, :type :invoke, :f :txn :value [[:r x]] }
+     { :process ${process}, :index ${index + 1}, :type :ok, :f :txn :value [${steps}] }`;
+  /** Each process counts by itself: nothing is said of the time between them. */
+  const counted = (first: number, second: number): string =>
+    [
+      txn(1, 1, '[:r x nil]'),
+      txn(2, 1, '[:r x nil]'),
+      txn(1, 3, '[:w x 100]'),
+      txn(2, 3, '[:w x 200]'),
+      txn(1, 5, `[:r x ${first}]`),
+      txn(2, 5, `[:r x ${second}]`),
+    ].join('\n');
+
+  it('get their published verdicts', () => {
+    expect(judged(`; P1 and P2\n${counted(100, 200)}`)).toEqual([
+      'strong-session-serializable',
+      'linearizable',
+    ]);
+    expect(judged(counted(200, 100))[1]).toBe('violation');
+    const register = [
+      '[{"type":"invoke","f":"txn","value":[["w","x",2]],"process":0,"index":1}',
+      '{"type":"ok","f":"txn","value":[["w","x",2]],"process":0,"index":2}',
+      '{"type":"invoke","f":"txn","value":[["r","x",null]],"process":0,"index":3}',
+      '{"type":"ok","f":"txn","value":[["r","x",3]],"process":0,"index":4}]',
+    ];
+    expect(judged(register.join(',\n'))).toEqual(['strict-serializable', 'linearizable']);
+  });
+});
+
+it("violations are told in the history's own words", () => {
+  const text = ednOf(['0 done write 1', '3 done cas [nil 3]']);
+  const [violation] = judgeRecorded(parseRecorded(text), { stepsMax: 1000 }).violations;
+  expect(violation?.sentence).toContain(':cas [nil 3] by process 3');
+  expect(violation?.lines.join('\n')).toContain(':write 1 by process 0, from line 1 to line 2');
+});

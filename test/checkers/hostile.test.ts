@@ -1,0 +1,78 @@
+import { expect, it } from 'vitest';
+import type { Compare, RequestOp, TxnResponse } from '../../core/api/kv.ts';
+import type { ByteString } from '../../core/base/bytes.ts';
+import type { EtcdOperation, EtcdRequest, EtcdResponse } from '../../sim/checkers/history/etcd_history.ts';
+import { toKvOperation } from '../../sim/checkers/history/registers.ts';
+import { checkLeases } from '../../sim/checkers/leases.ts';
+import { checkStore } from '../../sim/checkers/store/check.ts';
+
+/** What hostile requests brought up: checkers must know as well as members what etcd makes of the odd ones. */
+
+const a = 'a' as ByteString;
+const header = (revision: number) => ({ cluster_id: 1n, member_id: 1n, revision, raft_term: 2 });
+const txn = (compare: readonly Compare[], success: readonly RequestOp[] = []): EtcdRequest => ({
+  kind: 'txn',
+  txn: { compare, success, failure: [] },
+});
+const answer = (succeeded: boolean, revision: number): EtcdResponse => ({
+  kind: 'txn',
+  txn: { header: header(revision), succeeded, responses: [] } satisfies TxnResponse,
+});
+const put = (key: string, value: string): EtcdRequest => ({
+  kind: 'put',
+  put: { key: key as ByteString, value: value as ByteString },
+});
+const written = (revision: number): EtcdResponse => ({ kind: 'put', put: { header: header(revision) } });
+const readAt = (revision: number): RequestOp => ({ kind: 'range', range: { key: a, revision } });
+const compacted: EtcdResponse = { kind: 'error', error: 'compacted' };
+
+/** One after the other, a second each. */
+function sequence(...steps: readonly (readonly [EtcdRequest, EtcdResponse])[]): EtcdOperation[] {
+  return steps.map(([input, output], i) => {
+    const times = {
+      callNs: i * 1e9,
+      callSequence: 2 * i,
+      returnNs: i * 1e9 + 5e6,
+      returnSequence: 2 * i + 1,
+    };
+    return { id: i + 1, process: i + 1, input, ...times, outcome: { status: 'ok', output } };
+  });
+}
+
+const nothingThere = { target: 'VALUE', result: 'LESS', key: a, range_end: 'c' as ByteString } as const;
+
+it.each([
+  [
+    'a value in a range without keys compares with nothing',
+    txn([{ ...nothingThere, value: 'b' as ByteString }]),
+    answer(false, 2),
+  ],
+  ['a txn of nothing is answered by one member, who may be behind', txn([]), answer(true, 1)],
+  [
+    'a revision below 0 is compacted from the beginning',
+    { kind: 'compact', compact: { revision: -1 } },
+    compacted,
+  ],
+  ['so is that of a read in a txn', txn([], [readAt(-2), readAt(2)]), compacted],
+] as const)('%s', (_what, request, response) => {
+  const operations = sequence([put('x', '1'), written(2)], [request, response]);
+  expect(checkStore({ operations, watches: [] }, { stepsMax: 1000 }).violation).toBeNull();
+});
+
+it('a lease in a branch that was not taken was not seen alive', () => {
+  const attach: RequestOp = { kind: 'put', put: { key: a, lease: 7n } };
+  const never: Compare = { target: 'VERSION', result: 'GREATER', key: a, version: 9 };
+  const granted: EtcdResponse = { kind: 'lease_grant', lease_grant: { header: header(1), ID: 7n, TTL: 2 } };
+  const operations = sequence(
+    [{ kind: 'lease_grant', lease_grant: { ID: 7n, TTL: 2 } }, granted],
+    ...Array.from({ length: 20 }, () => [txn([never], [attach]), answer(false, 1)] as const),
+  );
+  const options = { changes: null, clockErrorNs: 0, graceNs: 1e9 };
+  expect(checkLeases({ operations }, options).violations).toEqual([]);
+});
+
+it('keys that are no text are no registers: two of them may look the same', () => {
+  const [text, noText] = sequence([put('x', '1'), written(2)], [put('\xff', '1'), written(3)]);
+  expect(toKvOperation(text as EtcdOperation)).not.toBeNull();
+  expect(toKvOperation(noText as EtcdOperation)).toBeNull();
+});

@@ -1,0 +1,59 @@
+import * as fc from 'fast-check';
+import { expect, it } from 'vitest';
+import type { Call, ObjectOperation } from '../../../sim/checkers/history/operation.ts';
+import { judgeHistory } from '../../../sim/checkers/linearizability/check.ts';
+import { registerModel } from '../../../sim/checkers/objects/models.ts';
+import { runs } from '../../runs.ts';
+
+/** What two or three processes did on two registers, each one thing after the other. */
+type Step = readonly [key: string, isWrite: boolean, value: number | null];
+const key = fc.constantFrom('x', 'y');
+const step = fc.oneof(
+  fc.tuple(key, fc.constant(true), fc.integer({ min: 1, max: 2 })),
+  fc.tuple(key, fc.constant(false), fc.constantFrom(null, 1, 2)),
+);
+const processes = fc.array(fc.array(step, { minLength: 1, maxLength: 3 }), { minLength: 2, maxLength: 3 });
+
+/** The definition: some way to take the next step of one process after the other gives every answer. */
+function hasOrder(left: readonly (readonly Step[])[], held: ReadonlyMap<string, number | null>): boolean {
+  if (left.every((steps) => steps.length === 0)) return true;
+  return left.some(([next, ...rest], at) => {
+    if (next === undefined) return false;
+    const [name, isWrite, value] = next;
+    if (!isWrite && (held.get(name) ?? null) !== value) return false;
+    return hasOrder(left.with(at, rest), isWrite ? new Map(held).set(name, value) : held);
+  });
+}
+
+it('only the order of each process counts, for all registers together', () => {
+  const seen = { true: 0, false: 0 };
+  const numRuns = runs(500, 30_000);
+  fc.assert(
+    fc.property(processes, (all) => {
+      const history = all.flatMap((steps, process): ObjectOperation[] =>
+        steps.map(([name, isWrite, value], at) => {
+          const input: Call = { key: name, f: isWrite ? 'write' : 'read', value: isWrite ? value : null };
+          const times = {
+            callNs: 10 * process + at,
+            callSequence: 0,
+            returnNs: 10 * process + at,
+            returnSequence: 1,
+          };
+          return {
+            id: 10 * process + at,
+            process,
+            input,
+            ...times,
+            outcome: { status: 'ok', output: value },
+          };
+        }),
+      );
+      const wanted = hasOrder(all, new Map());
+      seen[`${wanted}`]++;
+      const { verdict } = judgeHistory(history, registerModel(), { stepsMax: 100_000, isTimeless: true });
+      expect(verdict).toBe(wanted ? 'linearizable' : 'violation');
+    }),
+    { numRuns },
+  );
+  expect(Math.min(seen.true, seen.false)).toBeGreaterThan(numRuns / 20);
+});

@@ -1,0 +1,158 @@
+import { expect, it } from 'vitest';
+import type { ObjectOperation } from '../../../sim/checkers/history/operation.ts';
+import { type JudgeObject, objects } from '../../../sim/checkers/objects/models.ts';
+
+type Row = readonly [f: string, value: unknown, output?: unknown];
+
+/** One after the other, each by its own process. */
+function historyOf(rows: readonly Row[]): ObjectOperation[] {
+  return rows.map(([f, value, output = null], at) => ({
+    id: at + 1,
+    process: at,
+    input: { f, value, by: `process ${at}` },
+    callNs: 10 * at,
+    callSequence: 0,
+    returnNs: 10 * at + 5,
+    returnSequence: 0,
+    outcome: { status: 'ok', output },
+  }));
+}
+
+const adds: readonly Row[] = [
+  ['add', 0],
+  ['add', 1],
+];
+const puts: readonly Row[] = [
+  ['enqueue', 1],
+  ['enqueue', 2],
+];
+
+it.each<readonly [string, readonly Row[], string, string]>([
+  ['set', [...adds, ['read', null, [0]], ['read', null, [0, 1]]], 'linearizable', ''],
+  [
+    'set',
+    [...adds, ['read', null, [0]]],
+    'violation',
+    'add(1) by client 1, at 0 ms, is missing from the last read',
+  ],
+  ['set', [...adds, ['read', null, [0, 1, 7]]], 'violation', 'shows 7, which nobody asked to add'],
+  ['set', [...adds, ['read', null, [0, 1, 1]]], 'violation', 'shows 1 twice'],
+  ['set', adds, 'unknown', ''],
+  [
+    'linearizable-set',
+    [...adds, ['read', null, [0]], ['read', null, [0, 1]]],
+    'violation',
+    'read() = [0] by client 2',
+  ],
+  ['total-queue', [...puts, ['dequeue', null, 2], ['drain', null, [1]]], 'linearizable', ''],
+  [
+    'total-queue',
+    [...puts, ['dequeue', null, 2]],
+    'violation',
+    'enqueue(1) by client 0, at 0 ms, never came out',
+  ],
+  ['total-queue', [['dequeue', null, 2]], 'violation', 'took what nobody put in'],
+  ['fifo-queue', [...puts, ['dequeue', null, 2]], 'violation', 'dequeue() = 2 by client 2'],
+  ['unordered-queue', [...puts, ['dequeue', null, 2]], 'linearizable', ''],
+  // Answers that give back what was asked tell nothing, unless others tell more.
+  [
+    'counter',
+    [
+      ['add', 2, 2],
+      ['add', 3, 3],
+      ['read', null, 5],
+    ],
+    'linearizable',
+    '',
+  ],
+  [
+    'counter',
+    [
+      ['add', 2, 2],
+      ['add', 3, 5],
+      ['add', 4, 4],
+    ],
+    'violation',
+    'add(4)',
+  ],
+  [
+    'mutex',
+    [
+      ['acquire', 1, 1],
+      ['release', null],
+      ['acquire', 1, 1],
+    ],
+    'linearizable',
+    '',
+  ],
+  [
+    'mutex',
+    [
+      ['acquire', null, 0],
+      ['release', null],
+      ['acquire', null, 0],
+    ],
+    'violation',
+    'acquire() = 0',
+  ],
+  [
+    'unique-ids',
+    [
+      ['generate', null, 1],
+      ['generate', null, 1],
+    ],
+    'violation',
+    'was given an id that somebody had',
+  ],
+  [
+    'growing-ids',
+    [
+      ['generate', null, 2],
+      ['generate', null, 1],
+    ],
+    'violation',
+    'generate() = 1 by client 1',
+  ],
+  [
+    'bank',
+    [
+      ['read', null, { a: 1, b: 2 }],
+      ['read', null, { a: 2, b: 2 }],
+    ],
+    'violation',
+    'shows 4 in all, not 3',
+  ],
+  ['bank', [['read', null, { a: -1, b: 2 }]], 'violation', 'shows an account below zero'],
+  [
+    'mutex',
+    [
+      ['acquire', null],
+      ['acquire', null],
+    ],
+    'violation',
+    'acquire() by client 1',
+  ],
+  [
+    'mutex',
+    [
+      ['acquire', null],
+      ['release', null],
+      ['acquire', null],
+    ],
+    'linearizable',
+    '',
+  ],
+  [
+    'owned-mutex',
+    [
+      ['acquire', null],
+      ['release', null],
+    ],
+    'violation',
+    'release() by client 1',
+  ],
+])('%s: %j is %s %s', (name, rows, wanted, sentence) => {
+  const { verdict, violations } = (objects[name] as JudgeObject)(historyOf(rows), { stepsMax: 10_000 });
+  expect(verdict).toBe(wanted);
+  expect(violations[0]?.sentence ?? '').toContain(sentence);
+});

@@ -1,0 +1,273 @@
+import { describe, expect, it } from 'vitest';
+import { judgeRecorded, parseRecorded } from '../../../sim/checkers/judge.ts';
+import {
+  checkPriorities,
+  checkQueue,
+  type PriorityOperation,
+  type QueueOperation,
+  searchPriorityQueue,
+} from '../../../sim/checkers/recipes/queues.ts';
+import { checkExclusion, type Hold } from '../../../sim/checkers/recipes/exclusion.ts';
+import {
+  checkMembership,
+  type MembershipOperation,
+  type MembershipResponse,
+} from '../../../sim/checkers/recipes/membership.ts';
+import { checkAuthWindows, type PermissionChange } from '../../../sim/checkers/recipes/permissions.ts';
+import { type CommittedTransaction, checkTransactions } from '../../../sim/checkers/recipes/transactions.ts';
+import { compareStrings } from '../../../core/base/bytes.ts';
+import { drawFrom } from '../linearizability/histories.ts';
+import { runs } from '../../runs.ts';
+import { type Definition, expectAgreement, hasOrder, type Sample, type Told } from '../objects/definition.ts';
+
+const histories = runs(1000, 30_000);
+
+/** Null: a dequeue. */
+const queue: Sample<readonly string[], string | null, string | null> = {
+  initial: [],
+  answers: (held, input) =>
+    input !== null ? [[null, [...held, input]]] : [[held[0] ?? null, held.slice(1)]],
+  inputs: (draw, at) => (draw(2) === 0 ? `v${at}` : null),
+  lie: ({ input }, draw) =>
+    input === null ? { output: draw(3) === 0 ? null : `v${draw(8)}` } : { callNs: 0, returnNs: 9 },
+};
+
+function queueOperation({
+  input,
+  output,
+  callNs,
+  returnNs,
+}: Told<string | null, string | null>): QueueOperation {
+  const kind = input === null ? 'dequeue' : 'enqueue';
+  return { kind, value: input ?? output ?? null, callNs, returnNs: output === undefined ? null : returnNs };
+}
+
+interface Put {
+  readonly value: string;
+  readonly priority: number;
+}
+
+const priorityQueue: Sample<readonly Put[], Put | null, string | null> = {
+  initial: [],
+  answers: (held, input) => {
+    if (input !== null) return [[null, [...held, input]]];
+    const first = held.reduce<Put | null>((a, b) => (a !== null && a.priority <= b.priority ? a : b), null);
+    return [[first?.value ?? null, held.filter((each) => each !== first)]];
+  },
+  inputs: (draw, at) => (draw(2) === 0 ? { value: `v${at}`, priority: draw(3) } : null),
+  lie: queue.lie as Sample<readonly Put[], Put | null, string | null>['lie'],
+};
+
+describe('small histories of any kind are judged as the definition says', () => {
+  it('of a queue', () => {
+    const end = { input: null, output: null, callNs: 100, returnNs: 101 };
+    expectAgreement(
+      queue,
+      (history) => {
+        const operations = history.map(queueOperation);
+        // Who finds it empty when all is over finds it drained.
+        expect(checkQueue(operations, true).length === 0).toBe(hasOrder(queue, [...history, end]));
+        return checkQueue(operations, false).length === 0;
+      },
+      histories,
+    );
+  });
+
+  it('of a queue that is given a value again', () => {
+    const again: typeof queue = {
+      ...queue,
+      inputs: (draw) => (draw(2) === 0 ? `v${draw(2)}` : null),
+      lie: ({ input }, draw) =>
+        input === null
+          ? { output: [null, 'v0', 'v1'][draw(3)] as string | null }
+          : { callNs: 0, returnNs: 9 },
+    };
+    expectAgreement(
+      again,
+      (history) => {
+        const lines = history.map(queueOperation).map(({ kind, value, callNs, returnNs }) => {
+          return { type: kind, value, call: callNs + 10, return: returnNs === null ? null : returnNs + 10 };
+        });
+        const text = [{ type: 'recipe', recipe: 'queue', drained: false }, ...lines];
+        const recorded = parseRecorded(text.map((line) => JSON.stringify(line)).join('\n'));
+        return judgeRecorded(recorded, { stepsMax: 100_000 }).verdict === 'linearizable';
+      },
+      histories / 4,
+    );
+  });
+
+  it('of a priority queue', () => {
+    expectAgreement(
+      priorityQueue,
+      (history) => {
+        const priorities = new Map(history.map(({ input }) => [input?.value, input?.priority]));
+        const operations = history.map(({ input, output, callNs, returnNs }): PriorityOperation => {
+          const value = input?.value ?? output ?? null;
+          const kind = input === null ? 'dequeue' : 'enqueue';
+          const priority = priorities.get(value ?? undefined) ?? 0;
+          return { kind, value, priority, callNs, returnNs: output === undefined ? null : returnNs };
+        });
+        const taken = checkQueue(operations, false).filter(({ rule }) => rule !== 'first in, first out');
+        const byRules = checkPriorities(operations).length + taken.length;
+        const { verdict } = searchPriorityQueue(operations, false, { stepsMax: 100_000 });
+        // What breaks a rule has no order.
+        if (byRules > 0) expect(verdict).toBe('violation');
+        return verdict === 'linearizable';
+      },
+      histories / 4,
+    );
+  });
+
+  it('of a lock with fencing tokens', () => {
+    const tokens: Sample<number, null, number> = {
+      initial: 0,
+      answers: (last) => [1, 2, 3, 4, 5, 6, 7, 8].map((by) => [last + by, last + by] as const),
+      inputs: () => null,
+      lie: (_told, draw) => ({ output: 1 + draw(7) }),
+    };
+    expectAgreement(
+      tokens,
+      (history) => {
+        const holds = history.map(({ output = 0, callNs, returnNs }, at): Hold => {
+          return { resource: 'lock', owner: `${at}`, token: output, callNs, returnNs, releasedNs: null };
+        });
+        return checkExclusion(holds, []).violations.length === 0;
+      },
+      histories,
+      0,
+    );
+  });
+
+  it('of transactions that tell their revisions', () => {
+    const draw = drawFrom(histories);
+    const keys = ['x', 'y'];
+    const revisions = [1, 2, 3, 4, 5];
+    const some = (): string[] => keys.filter(() => draw(2) === 0);
+    const seen = { true: 0, false: 0 };
+    for (let i = 0; i < histories; i++) {
+      // What each revision wrote, and which of them had an answer.
+      const wrote = revisions.map(some);
+      const modOf = (key: string, until: number): number =>
+        revisions.findLast((revision) => revision <= until && wrote[revision - 1]?.includes(key)) ?? 0;
+      const told = revisions.flatMap((revision): CommittedTransaction[] => {
+        const writes = wrote[revision - 1] ?? [];
+        const until = writes.length > 0 ? revision - 1 : revision;
+        const reads = some().map((key) => ({ key, modRevision: modOf(key, until) }));
+        return draw(3) === 0 ? [] : [{ revision, reads, writes }];
+      });
+      const lied = draw(2 * told.length + 1);
+      const history = told.map((each, at) =>
+        at === lied ? { ...each, reads: [{ key: keys[draw(2)] as string, modRevision: draw(6) }] } : each,
+      );
+      // By definition: somebody without an answer wrote something at the other revisions, such that all read what was there.
+      const fits = (all: readonly (readonly string[])[]): boolean => {
+        if (all.length < revisions.length) {
+          const own = history.find(
+            ({ revision, writes }) => revision === all.length + 1 && writes.length > 0,
+          );
+          const possible = own === undefined ? [[], ['x'], ['y'], keys] : [own.writes];
+          return possible.some((writes) => fits([...all, writes]));
+        }
+        return history.every(({ revision, reads, writes }) =>
+          reads.every(({ key, modRevision }) => {
+            const until = writes.length > 0 ? revision - 1 : revision;
+            return (
+              (revisions.findLast((each) => each <= until && all[each - 1]?.includes(key)) ?? 0) ===
+              modRevision
+            );
+          }),
+        );
+      };
+      const wanted = fits([]);
+      seen[`${wanted}`]++;
+      expect(checkTransactions(history).length === 0, JSON.stringify(history)).toBe(wanted);
+    }
+    expect(Math.min(seen.true, seen.false)).toBeGreaterThan(histories / 20);
+  });
+
+  it('of permissions', () => {
+    /** One administrator makes one change after the other; null: somebody tries. */
+    const permission: Definition<boolean, boolean | null, boolean | null> = {
+      initial: false,
+      answers: (allowed, input) => (input === null ? [[allowed, allowed]] : [[null, input]]),
+    };
+    const draw = drawFrom(histories);
+    const name = { user: 'u', key: 'k', access: 'read' } as const;
+    const seen = { true: 0, false: 0 };
+    for (let i = 0; i < histories; i++) {
+      const changes = Array.from({ length: draw(4) }, (_, at) => {
+        const [callNs, returnNs] = [10 * at, 10 * at + 1 + draw(8)];
+        return { input: draw(2) === 0, output: draw(5) === 0 ? undefined : null, callNs, returnNs };
+      });
+      const callNs = draw(40);
+      const attempt = { input: null, output: draw(2) === 0, callNs, returnNs: callNs + draw(12) };
+      const wanted = hasOrder(permission, [...changes, attempt]);
+      const told = changes.map(({ input: allowed, output, ...times }): PermissionChange => {
+        return { ...name, allowed, ...times, returnNs: output === undefined ? null : times.returnNs };
+      });
+      const { output: succeeded, ...times } = attempt;
+      const found = checkAuthWindows(told, [{ ...name, succeeded, ...times }]);
+      seen[`${wanted}`]++;
+      expect(found.length === 0, JSON.stringify({ changes, attempt })).toBe(wanted);
+    }
+    expect(Math.min(seen.true, seen.false)).toBeGreaterThan(histories / 20);
+  });
+
+  it('of a membership', () => {
+    const members: Sample<readonly string[], Asked, Answer> = {
+      initial: ['0'],
+      answers: (held, { kind, id }) => {
+        if (kind === 'list') return [[held, held]];
+        if (kind === 'remove') {
+          const left = held.filter((each) => each !== id);
+          return [held.includes(id) ? [left, left] : ['notFound', held]];
+        }
+        // Ids are new each time.
+        const more = [...held, id].sort(compareStrings);
+        return held.includes(id) ? [] : [[more, more]];
+      },
+      inputs: (draw, at) => {
+        const kind = (['list', 'add', 'remove'] as const)[draw(3)] as Asked['kind'];
+        return { kind, id: kind === 'add' ? `${10 + at}` : draw(2) === 0 ? '0' : `${10 + draw(at + 1)}` };
+      },
+      lie: ({ input }, draw) => {
+        const some = ['0', '10', '11', '12'].filter(() => draw(2) === 0);
+        return { output: input.kind === 'remove' && draw(2) === 0 ? 'notFound' : some };
+      },
+    };
+    expectAgreement(
+      members,
+      (history) => {
+        const operations = history.map(({ input, output, callNs, returnNs }, at): MembershipOperation => {
+          const shown = typeof output === 'object' ? output.map((id) => ({ id, learner: false })) : null;
+          const answer: MembershipResponse =
+            output === 'notFound' ? { error: output } : { error: null, members: shown, id: input.id };
+          return {
+            id: at + 1,
+            process: at,
+            input: input.kind === 'list' ? { kind: 'list' } : input,
+            callNs,
+            callSequence: 0,
+            returnNs,
+            returnSequence: 1,
+            outcome: output === undefined ? { status: 'unknown' } : { status: 'ok', output: answer },
+          };
+        });
+        const first = [{ id: '0', learner: false }];
+        return (
+          checkMembership({ first, operations, last: [] }, { stepsMax: 100_000 }).verdict === 'linearizable'
+        );
+      },
+      histories / 4,
+      0,
+    );
+  });
+});
+
+interface Asked {
+  readonly kind: 'list' | 'add' | 'remove';
+  readonly id: string;
+}
+
+/** The members then. */
+type Answer = readonly string[] | 'notFound';

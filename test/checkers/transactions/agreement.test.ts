@@ -1,0 +1,113 @@
+import { describe, expect, it } from 'vitest';
+import type { Transaction } from '../../../sim/checkers/history/operation.ts';
+import { lineOfLog } from '../../../sim/checkers/linearizability/report.ts';
+import { isBroken, judgeTransactions, levelNames } from '../../../sim/checkers/transactions/levels.ts';
+import { runs } from '../../runs.ts';
+import { type Draw, drawFrom } from '../linearizability/histories.ts';
+import { type DatabaseShape, isolations, recordTransactions } from './database.ts';
+import { naiveLevels } from './naive.ts';
+
+const pick = <Item>(items: readonly Item[], draw: Draw): Item => items[draw(items.length)] as Item;
+
+function smallShape(draw: Draw, isList: boolean): DatabaseShape {
+  return {
+    isolation: pick(isolations, draw),
+    isStale: draw(4) === 0,
+    transactions: 2 + draw(4),
+    clients: 1 + draw(4),
+    keys: 1 + draw(2),
+    isList,
+    stepsMax: 3,
+    unknownPer100: draw(2) * 30,
+  };
+}
+
+/** One read shows a little more or less than it did. */
+function withLie(history: readonly Transaction[], draw: Draw): Transaction[] {
+  const at = draw(history.length);
+  return history.map((each, place) => {
+    if (place !== at || each.outcome.status !== 'ok') return each;
+    const output = each.outcome.output.map((step) => {
+      if (step.kind !== 'read' || draw(2) === 0) return step;
+      const { value } = step;
+      if (!Array.isArray(value)) return { ...step, value: draw(3) === 0 ? null : 1 + draw(6) };
+      return {
+        ...step,
+        value: draw(3) === 0 ? [...value, 1 + draw(8)] : value.slice(0, draw(value.length + 1)),
+      };
+    });
+    return { ...each, outcome: { status: 'ok', output } };
+  });
+}
+
+const said = (history: readonly Transaction[]): string =>
+  history
+    .map(({ id, process, callNs, returnNs, outcome, input }) =>
+      JSON.stringify([
+        id,
+        process,
+        callNs,
+        returnNs,
+        outcome.status,
+        outcome.status === 'ok' ? outcome.output : input.steps,
+      ]),
+    )
+    .join('\n');
+
+const defined = (level: string): string => level.replace('strict', 'strong');
+
+describe('isolation levels', () => {
+  it.each(['lists', 'registers'])('are those of the definition: %s', (kind) => {
+    const isList = kind === 'lists';
+    let [broken, missed] = [0, 0];
+    for (let seed = 1; seed <= runs(120, 25_000); seed++) {
+      const draw = drawFrom(seed);
+      const told = recordTransactions(smallShape(draw, isList), draw);
+      const history = draw(2) === 0 ? told : withLie(told, draw);
+      const naive = naiveLevels(history);
+      if (naive === null) continue;
+      const isCertain = isList && naive.worlds === 1;
+      const sizeOf = (level: string): number => naive.sizes.get(defined(level)) as number;
+      const report = judgeTransactions(history, lineOfLog);
+      const where = `seed ${seed}\n${said(history)}\n${JSON.stringify(report, null, 1)}`;
+      const breaks = report.anomalies.flatMap((each) => each.breaks);
+      for (const level of levelNames) {
+        const [wanted, found] = [sizeOf(level) < Infinity, isBroken(level, breaks)];
+        // Registers, and appends that nobody read, leave the order open: then nothing that is kept may be called broken.
+        if (found || isCertain) expect(found, `${level}, ${where}`).toBe(wanted);
+        broken += wanted ? 1 : 0;
+        missed += wanted && !found ? 1 : 0;
+      }
+      for (const level of isCertain ? report.broken : []) {
+        const cycles = report.anomalies.filter(
+          (each) => each.picture !== null && each.breaks.includes(level),
+        );
+        const sizes = cycles.map(({ transactions }) => transactions.length);
+        if (sizeOf(level) > 0) expect(Math.min(...sizes), `${level}, ${where}`).toBe(sizeOf(level));
+      }
+    }
+    expect(broken).toBeGreaterThan(100);
+    expect(missed / broken).toBeLessThan(0.03);
+  });
+
+  it.each(isolations)('are kept by a store that keeps them, and no more than that: %s', (isolation) => {
+    const found = new Set<string>();
+    for (let seed = 1; seed <= runs(8, 2000); seed++) {
+      const draw = drawFrom(seed);
+      const shape = { isolation, transactions: 60, clients: 6, keys: 4, stepsMax: 4, unknownPer100: 5 };
+      const history = recordTransactions({ ...shape, isList: seed % 2 === 0, isStale: seed % 4 > 1 }, draw);
+      const { broken, anomalies } = judgeTransactions(history, lineOfLog);
+      for (const { name } of anomalies) found.add(name);
+      const own = seed % 4 > 1 ? isolation : `strong ${isolation}`.replace('strong serial', 'strict serial');
+      expect(isBroken(own, broken), `seed ${seed}: ${JSON.stringify(anomalies, null, 1)}`).toBe(false);
+    }
+    expect([...found].sort((a, b) => (a < b ? -1 : 1))).toEqual(expect.arrayContaining(typical[isolation]));
+  });
+});
+
+const typical = {
+  'read uncommitted': ['G1a', 'G1b', 'G1c', 'incompatible order'],
+  'read committed': ['G-single', 'G2-item', 'internal'],
+  'snapshot isolation': ['G2-item'],
+  serializable: ['G-single-process', 'G-single-realtime'],
+};

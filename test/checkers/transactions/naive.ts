@@ -1,0 +1,235 @@
+/**
+ * Isolation levels by their definition (Adya 1999), for histories of a few transactions: all orders in which the versions of each key can have
+ * been installed are tried, with every choice of which unanswered transactions took effect. A level is kept if in one of these worlds it has none
+ * of its cycles.
+ */
+import type { Step, Transaction, Value } from '../../../sim/checkers/history/operation.ts';
+
+const [ww, wr, rw, order] = [1, 2, 4, 8];
+
+/** `misread`: the highest rank of a misread that breaks the level. */
+const rules = [
+  { name: 'read uncommitted', misread: 0, kinds: ww | order, isApart: false },
+  { name: 'read committed', misread: 1, kinds: ww | wr | order, isApart: false },
+  { name: 'repeatable read', misread: 1, kinds: ww | wr | rw | order, isApart: false },
+  { name: 'snapshot isolation', misread: 2, kinds: ww | wr | rw | order, isApart: true },
+  { name: 'serializable', misread: 2, kinds: ww | wr | rw | order, isApart: false },
+] as const;
+
+const strengths = ['', 'strong session ', 'strong '] as const;
+
+interface Edge {
+  readonly from: number;
+  readonly to: number;
+  readonly kind: number;
+}
+
+/** So many worlds are tried at most: beyond, a history is too large to be judged so. */
+const worldsMax = 50;
+
+/**
+ * By level, the transactions of its smallest cycle in the world where that is largest; Infinity: it is kept; 0: it is broken without a cycle. Null:
+ * there are too many worlds.
+ */
+export function naiveLevels(
+  transactions: readonly Transaction[],
+): { sizes: Map<string, number>; worlds: number } | null {
+  const sizes = new Map<string, number>();
+  let worlds = 0;
+  for (const committed of choices(transactions)) {
+    const misread = misreadRank(transactions, committed);
+    for (const versions of ordersOf(transactions, committed)) {
+      if (++worlds > worldsMax) return null;
+      const edges = edgesOf(transactions, versions);
+      strengths.forEach((strength, at) => {
+        const all = [...edges, ...timesOf(transactions, committed, at)];
+        rules.forEach(({ name, kinds, isApart, misread: rank }) => {
+          const allowed = all.filter(({ kind }) => (kind & kinds) !== 0);
+          const size = misread <= rank ? 0 : smallest(allowed, isApart);
+          sizes.set(strength + name, Math.max(sizes.get(strength + name) ?? 0, size));
+        });
+      });
+    }
+  }
+  return { sizes, worlds };
+}
+
+function* choices(transactions: readonly Transaction[]): Generator<boolean[]> {
+  const open = transactions.flatMap(({ outcome }, at) => (outcome.status === 'unknown' ? [at] : []));
+  for (let choice = 0; choice < 1 << open.length; choice++) {
+    const chosen = new Set(open.filter((_, bit) => ((choice >> bit) & 1) === 1));
+    yield transactions.map(({ outcome }, at) => outcome.status === 'ok' || chosen.has(at));
+  }
+}
+
+const stepsOf = ({ outcome, input }: Transaction): readonly Step[] =>
+  outcome.status === 'ok' ? outcome.output : input.steps;
+
+interface Read {
+  readonly at: number;
+  readonly step: number;
+  readonly key: string;
+  readonly value: Value | readonly Value[];
+  /** Nothing of its own came before. */
+  readonly isOutside: boolean;
+}
+
+function readsOf(transactions: readonly Transaction[]): Read[] {
+  return transactions.flatMap((transaction, at) => {
+    if (transaction.outcome.status !== 'ok') return [];
+    const steps = stepsOf(transaction);
+    return steps.flatMap(({ kind, key, value }, step) => {
+      const isOutside = !steps.slice(0, step).some((each) => each.kind !== 'read' && each.key === key);
+      return kind === 'read' ? [{ at, step, key, value, isOutside }] : [];
+    });
+  });
+}
+
+const listOf = (value: Value | readonly Value[]): readonly Value[] =>
+  Array.isArray(value) ? (value as readonly Value[]) : value === null ? [] : [value as Value];
+
+const isBeginning = (a: readonly Value[], b: readonly Value[]): boolean =>
+  a.every((each, at) => each === b[at]);
+
+/** The rank of the weakest level that is broken by single reads. */
+function misreadRank(transactions: readonly Transaction[], committed: readonly boolean[]): number {
+  const reads = readsOf(transactions);
+  const ranks = reads.map((read) => {
+    const { at, step, key, value, isOutside } = read;
+    const isList = Array.isArray(value);
+    const seen = listOf(value);
+    const writes = transactions.flatMap((each, writer) =>
+      stepsOf(each).flatMap((own, place) =>
+        own.kind !== 'read' && own.key === key ? [{ writer, place, value: own.value }] : [],
+      ),
+    );
+    const found = seen.map((each) => writes.find((write) => write.value === each));
+    const isOwn = isInternal(stepsOf(transactions[at] as Transaction), read) ? 2 : Infinity;
+    // A register may have held something before.
+    if (found.includes(undefined)) return isList ? 0 : isOwn;
+    if (new Set(seen).size < seen.length) return 0;
+    if (found.some((write) => write?.writer === at && write.place > step)) return 1;
+    if (found.some((write) => !committed[write?.writer ?? -1])) return 1;
+    const last = found.at(-1);
+    const goesOn = writes.some(({ writer, place }) => writer === last?.writer && place > last.place);
+    if (last !== undefined && last.writer !== at && goesOn && (isOutside || !isList)) return 1;
+    const others = reads.filter((other) => other.key === key && Array.isArray(other.value));
+    const isFork = (other: Read): boolean =>
+      !isBeginning(seen, listOf(other.value)) && !isBeginning(listOf(other.value), seen);
+    if (isList && others.some(isFork)) return 1;
+    return isOwn;
+  });
+  return Math.min(Infinity, ...ranks);
+}
+
+/** A read that does not show what its transaction had read and written before. */
+function isInternal(steps: readonly Step[], { step, key, value }: Read): boolean {
+  let known: readonly Value[] | null = null;
+  const own: Value[] = [];
+  const isList = Array.isArray(value);
+  for (const each of steps.slice(0, step)) {
+    if (each.key !== key) continue;
+    if (each.kind !== 'read') own.push(each.value);
+    else if (own.length === 0) known = listOf(each.value);
+  }
+  const seen = listOf(value);
+  if (known === null && own.length === 0) return false;
+  if (!isList) return seen[0] !== (own.at(-1) ?? known?.[0]);
+  const expected = [...(known ?? seen.slice(0, Math.max(0, seen.length - own.length))), ...own];
+  return expected.length !== seen.length || !isBeginning(expected, seen);
+}
+
+/** What was installed, in its order. */
+interface Version {
+  readonly writer: number;
+  readonly value: Value;
+}
+
+type Versions = ReadonlyMap<string, readonly Version[]>;
+
+function* ordersOf(transactions: readonly Transaction[], committed: readonly boolean[]): Generator<Versions> {
+  const reads = readsOf(transactions);
+  const written = new Map<string, Version[]>();
+  transactions.forEach((transaction, writer) => {
+    if (committed[writer] !== true) return;
+    const steps = stepsOf(transaction);
+    steps.forEach(({ kind, key, value }, place) => {
+      const isReplaced = steps.slice(place + 1).some((later) => later.kind === 'write' && later.key === key);
+      if (kind !== 'read' && !isReplaced) written.set(key, [...(written.get(key) ?? []), { writer, value }]);
+    });
+  });
+  const choose = function* (keys: readonly string[]): Generator<Versions> {
+    const [key, ...rest] = keys;
+    if (key === undefined) return yield new Map();
+    const lists = reads
+      .filter((read) => read.key === key && Array.isArray(read.value))
+      .map(({ value }) => listOf(value));
+    const longest = lists.reduce((a, b) => (b.length > a.length ? b : a), []);
+    // Where reads contradict each other nobody knows the order.
+    const isKnown = lists.every((each) => isBeginning(each, longest));
+    const all = written.get(key) ?? [];
+    const seen = longest.flatMap((value) => all.filter((version) => version.value === value));
+    const unseen = all.filter((version) => !longest.includes(version.value));
+    for (const others of choose(rest)) {
+      if (!isKnown) yield others;
+      else for (const end of permutations(unseen)) yield new Map([...others, [key, [...seen, ...end]]]);
+    }
+  };
+  yield* choose([...written.keys()]);
+}
+
+function* permutations<Item>(items: readonly Item[]): Generator<Item[]> {
+  if (items.length === 0) yield [];
+  for (const [at, item] of items.entries())
+    for (const rest of permutations(items.toSpliced(at, 1))) yield [item, ...rest];
+}
+
+function edgesOf(transactions: readonly Transaction[], versions: Versions): Edge[] {
+  const edges: Edge[] = [];
+  for (const all of versions.values())
+    all
+      .slice(1)
+      .forEach(({ writer }, at) => edges.push({ from: (all[at] as Version).writer, to: writer, kind: ww }));
+  for (const { at, key, value, isOutside } of readsOf(transactions)) {
+    const all = versions.get(key);
+    if (all === undefined) continue;
+    const place = all.findIndex((version) => version.value === listOf(value).at(-1));
+    if (place < 0 && listOf(value).length > 0) continue;
+    const [seen, next] = [all[place], all[place + 1]];
+    if (seen !== undefined) edges.push({ from: seen.writer, to: at, kind: wr });
+    if (next !== undefined && isOutside) edges.push({ from: at, to: next.writer, kind: rw });
+  }
+  return edges.filter(({ from, to }) => from !== to);
+}
+
+/** The order of each process (1), or of real time (2). */
+function timesOf(
+  transactions: readonly Transaction[],
+  committed: readonly boolean[],
+  strength: number,
+): Edge[] {
+  if (strength === 0) return [];
+  return transactions.flatMap((a, from) =>
+    transactions.flatMap((b, to) => {
+      const isBefore =
+        a.outcome.status === 'ok' && committed[to] === true && (a.returnNs ?? Infinity) < b.callNs;
+      return isBefore && (strength === 2 || a.process === b.process) ? [{ from, to, kind: order }] : [];
+    }),
+  );
+}
+
+/** Transactions on the smallest cycle; `isApart`: of those without two rw in a row. */
+function smallest(edges: readonly Edge[], isApart: boolean): number {
+  let best = Infinity;
+  const go = (first: Edge, last: Edge, visited: readonly number[]): void => {
+    if (visited.length >= best) return;
+    for (const edge of edges) {
+      if (edge.from !== last.to || (isApart && edge.kind === rw && last.kind === rw)) continue;
+      if (edge.to === first.from) {
+        if (!(isApart && edge.kind === rw && first.kind === rw)) best = Math.min(best, visited.length + 1);
+      } else if (!visited.includes(edge.to)) go(first, edge, [...visited, edge.to]);
+    }
+  };
+  for (const edge of edges) go(edge, edge, [edge.to]);
+  return best;
+}

@@ -1,0 +1,17 @@
+import { expect, it } from 'vitest';
+import { findScenario } from '../../scenarios/catalogue.ts';
+import { runScenario } from '../../sim/etcd/run.ts';
+import type { Scenario } from '../../sim/etcd/scenario.ts';
+
+it.each([
+  ['one-way-link', '3', 'only a watcher knows that a key was made anew'],
+  ['open-loop', '13', 'a watcher’s silence rules out a put and a delete'],
+  ['defrag-storm', '11', 'the order of a revision’s events tells who made it'],
+  ['all-alone', '4', 'a watcher with a filter is silent'],
+  ['lease-handovers', '16', 'watchers catch up by one revision a second'],
+  ['full-disk', '27', 'a segment of the log never got its name'],
+  ['clock-drift', '41', 'a serializable read is older than the put of a lease’s key'],
+])('%s %s was red without a mistake: %s', (name, seed) => {
+  const { verdict } = runScenario({ scenario: findScenario(name) as Scenario, seed }).info;
+  expect([verdict.violations, verdict.passed]).toEqual([[], true]);
+});

@@ -1,0 +1,16 @@
+import { expect, it } from 'vitest';
+import { runScenario } from '../../sim/etcd/run.ts';
+import { expectSameAgain, troubled } from './one_trouble.ts';
+
+it('faults follow what members do, from the seed, and are replayed as every other fault is', () => {
+  const calm = troubled(function* () {
+    // All that happens is a strike's.
+  });
+  const scenario = { ...calm, strikes: true };
+  const runs = ['1', '2', '3', '4'].map((seed) => runScenario({ scenario, seed }));
+  for (const { info } of runs) expect(info.verdict.violations, `seed ${info.seed}`).toEqual([]);
+  const struck = runs.find(({ info }) => info.interventions.some(({ kind }) => kind === 'crash'));
+  if (struck === undefined) throw new Error('no run was struck');
+  expectSameAgain(scenario, struck);
+  expect(runScenario({ scenario: calm, seed: struck.info.seed }).info.interventions).toEqual([]);
+});

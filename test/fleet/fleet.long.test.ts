@@ -1,0 +1,283 @@
+/** The built command, on a real Postgres and in a folder. DETCD_CHAOS_SECONDS says for how long workers are killed. */
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { json } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { Database } from '../../scenarios/cli/fleet_database.ts';
+import {
+  type Batch,
+  type Campaign,
+  finish,
+  type Job,
+  strandOf,
+  submit,
+  take,
+} from '../../scenarios/cli/fleet_queue.ts';
+import { reportOf } from '../../scenarios/cli/fleet_report.ts';
+import { readResults } from '../../scenarios/cli/swarm_results.ts';
+import { RandomStream } from '../../sim/world/random.ts';
+import { detcdIn } from '../cli/run_here.ts';
+import { project } from '../programs/project.ts';
+import { root } from '../tidy/sources.ts';
+import { hasPostgres, password, startPostgres } from './postgres.ts';
+
+vi.setConfig({ testTimeout: 300_000 });
+
+/** With all that it starts, so that it can be killed like a machine. */
+function started(cwd: string, ...args: string[]) {
+  const env = { ...process.env, DETCD_LOAN_SECONDS: '4', TMPDIR: cwd };
+  const child = spawn(process.execPath, [join(root, 'bin/detcd.mjs'), 'fleet', ...args], {
+    cwd,
+    env,
+    detached: true,
+  });
+  const isAlive = (): boolean => child.exitCode === null && child.signalCode === null;
+  const kill = async () =>
+    void (isAlive() && process.kill(-(child.pid ?? NaN), 'SIGKILL'), await worker.ended);
+  const worker = { said: '', ended: once(child, 'close'), kill, isAlive };
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (worker.said += text));
+  onTestFinished(kill);
+  return worker;
+}
+
+const store = (limit: number): string => `import { system } from 'detcd/system';
+  export default system({ name: 'mine', durationMs: 1000, *workload() {},
+    program(machine) { if (machine.random.below(10) >= ${limit}) throw new Error('too high'); return {}; } });`;
+const ownPackage = (limit: number): string =>
+  project({ 'package.json': '{"name":"mine","version":"1.0.0"}', 'mine.mjs': store(limit) });
+
+it('in a folder it needs no server, and its face only shows', async () => {
+  const folder = ownPackage(7);
+  expect(detcdIn(folder, 'fleet', 'status').err).toContain('there is no fleet in');
+  expect(detcdIn(folder, 'fleet', 'submit', 'mine.mjs', '--seeds', '10')).toMatchObject({ err: '', code: 0 });
+  expect(detcdIn(folder, 'fleet', 'work', '--shrink', '1s').out).toMatch(
+    /failure 1[^]*too high[^]*nothing is left/,
+  );
+  expect(detcdIn(folder, 'fleet', 'report', '--out', 'site')).toMatchObject({
+    code: 1,
+    out: expect.stringContaining('10 of 10 seeds'),
+  });
+  expect(detcdIn(folder, 'replay', 'site/failures/1.detcd', '--scenario', 'mine.mjs').out).toContain('SAME');
+  expect(detcdIn(folder, 'fleet', 'close', '1').out).toBe('failure 1 is closed\n');
+  const face = started(folder, 'report', '--listen', '0');
+  const [url] = await vi.waitUntil(() => /http\S+/.exec(face.said), 60_000);
+  expect(Buffer.from(await (await fetch(`${url}failures/1.detcd`)).arrayBuffer())).toEqual(
+    readFileSync(join(folder, 'site/failures/1.detcd')),
+  );
+  const asked = [
+    fetch(url),
+    fetch(`${url}fleet.json`),
+    fetch(`${url}fleet.json`, { method: 'POST' }),
+    fetch(`${url}..%2f..%2fpackage.json`),
+  ];
+  expect((await Promise.all(asked)).map(({ status }) => status)).toEqual([200, 200, 405, 404]);
+  expect(detcdIn(folder, 'fleet', 'status').err).toContain('one command at a time');
+});
+
+describe.runIf(hasPostgres)('on Postgres, each test a fleet of the same database', () => {
+  let postgres: Awaited<ReturnType<typeof startPostgres>>;
+  beforeAll(async () => void (postgres = await startPostgres()));
+  afterAll(() => postgres.end());
+
+  async function fleetOf(name: string, folder: string) {
+    const db = await Database.open({ address: postgres.url, name, creates: true });
+    onTestFinished(() => db.close());
+    const where = ['--db', postgres.url, '--fleet', name];
+    return {
+      db,
+      submitted: (...args: string[]) =>
+        expect(detcdIn(folder, 'fleet', 'submit', ...args, ...where)).toMatchObject({ err: '', code: 0 }),
+      worker: (...args: string[]) =>
+        started(folder, 'work', '--jobs=1', '--until-done', '--shrink=1s', ...args, ...where),
+    };
+  }
+
+  const chaosSeconds = Number(process.env['DETCD_CHAOS_SECONDS'] ?? 20);
+
+  it(
+    'whatever dies, each seed has one result: that of a single machine',
+    { timeout: 300_000 + chaosSeconds * 2000 },
+    async () => {
+      const folder = project({});
+      const { db, submitted, worker } = await fleetOf('chaos', folder);
+      const asked = ['calm-days', 'leader-isolated', '--duration=1s', `--seeds=${3 * chaosSeconds}`];
+      submitted(...asked, '--batch=1s');
+      const [workers, random] = [[worker(), worker(), worker(), worker()], new RandomStream('chaos')];
+      const rounds = chaosSeconds / 2.5;
+      for (let round = 1; round <= rounds; round++) {
+        await sleep(2500);
+        await random
+          .shuffle(workers)
+          .find(({ isAlive }) => isAlive())
+          ?.kill();
+        await db
+          .sql(
+            `select pg_terminate_backend(pid) from pg_stat_activity where usename = user and pid <> pg_backend_pid()`,
+          )
+          .catch(() => undefined);
+        if (round % Math.ceil(rounds / 2.5) === 0) await sleep(1000, postgres.kill()).then(postgres.start);
+        while (workers.filter(({ isAlive }) => isAlive()).length < 4) workers.push(worker());
+      }
+      await Promise.all(workers.map(({ ended }) => ended));
+      detcdIn(folder, 'swarm', ...asked, '--no-canary', '--out=alone');
+      const alone = readResults(join(folder, 'alone/results.jsonl')).results.map(
+        ({ scenario, seed, digest }) => `${scenario} ${seed} ${digest}`,
+      );
+      const rows = await db.sql<{ line: string }>(
+        `select concat_ws(' ', scenario, seed, digest) as line from fleet.results join fleet.strands on id = strand`,
+      );
+      expect(new Set(rows.map(({ line }) => line))).toEqual(new Set(alone));
+      expect(await reportOf(db)).toMatchObject({
+        jobs: { waiting: 0, running: 0 },
+        campaigns: [{ state: 'done', done: alone.length }],
+      });
+      expect(workers.map(({ said }) => said).join()).not.toContain(password);
+    },
+  );
+
+  it('a failure is told once, with its first bad commit, and is closed by its mend', async () => {
+    const folder = ownPackage(10);
+    const { db, submitted, worker } = await fleetOf('story', folder);
+    const told: unknown[] = [];
+    const hook = createServer(
+      (request, response) => void json(request).then((body) => response.end(String(told.push(body)))),
+    ).listen(0);
+    onTestFinished(() => void hook.close());
+    const git = (...args: string[]) =>
+      execFileSync('git', ['-c', 'user.name=a', '-c', 'user.email=a@b', ...args], {
+        cwd: folder,
+        stdio: 'pipe',
+      });
+    git('init');
+    git('add', 'package.json', 'mine.mjs');
+    const commit = (message: string, limit: number): void => {
+      writeFileSync(join(folder, 'mine.mjs'), store(limit));
+      git('commit', '-am', message);
+      submitted('mine.mjs', '--seeds=8', '--build=HEAD');
+    };
+    const work = () => worker(`--webhook=http://localhost:${(hook.address() as AddressInfo).port}`).ended;
+    for (const [message, limit] of [
+      ['good', 10],
+      ['guilty', 7],
+      ['later', 6],
+    ] as const)
+      commit(message, limit);
+    await work();
+    writeFileSync(join(folder, 'mine.mjs'), "import 'absent';");
+    submitted('calm-days', '--duration=1s', '--seeds=1', '--build=.');
+    await work();
+    expect((await reportOf(db)).failures).toMatchObject([{ closedBy: null }]);
+    // A revert: the same tarball as the first.
+    commit('mended', 10);
+    await work();
+    expect(told).toMatchObject([{ text: expect.stringMatching(/too high[^]*later.*first bad: \w+ guilty/) }]);
+    expect((await reportOf(db)).failures).toMatchObject([{ closedBy: expect.stringContaining('mended') }]);
+  });
+
+  it('a build that was changed is not run', async () => {
+    const { db, submitted, worker } = await fleetOf('forged', ownPackage(10));
+    submitted('mine.mjs', '--seeds=8');
+    await db.sql(`update fleet.builds set tarball = tarball || '\\x00'::bytea`);
+    await worker().ended;
+    expect((await reportOf(db)).campaigns).toMatchObject([
+      { state: 'stopped', done: 0, trouble: expect.stringContaining('it is not run') },
+    ]);
+  });
+
+  it('while the disk is full nothing is written, and nothing lost', async () => {
+    const { db, submitted, worker } = await fleetOf('full', ownPackage(10));
+    submitted('mine.mjs', '--seeds=4');
+    await db.sql(`create function fleet.refuse() returns trigger language plpgsql as 'begin raise disk_full; end';
+      create trigger refuse before insert on fleet.results execute function fleet.refuse()`);
+    const waiting = worker();
+    await vi.waitUntil(() => waiting.said.includes('Its disk is full'), 60_000);
+    await db.sql('drop function fleet.refuse cascade');
+    await waiting.ended;
+    expect((await reportOf(db)).campaigns).toMatchObject([{ state: 'done', done: 4 }]);
+  });
+
+  it('a sample of mutants gets its score', async () => {
+    const folder = project({});
+    const { db, submitted, worker } = await fleetOf('mutants', folder);
+    execFileSync(process.execPath, [
+      join(root, 'dist/test/mutants/main.js'),
+      'storage/wal',
+      '--sample=4',
+      '--pack',
+      join(folder, 'build'),
+    ]);
+    submitted('power-failure', '--duration=3s', '--seeds=1', '--build=build');
+    await worker().ended;
+    const { campaigns, failures } = await reportOf(db);
+    expect([campaigns, failures]).toMatchObject([
+      [{ isMutants: true, done: 4, failed: expect.toBeOneOf([1, 2, 3]) }],
+      [],
+    ]);
+  });
+
+  it('new builds come first, then untried seeds, most of them for finders, then mutants; a job ends once', async () => {
+    const { db } = await fleetOf('order', '');
+    const ask = (name: string, more: Partial<Campaign>) =>
+      submit(db, {
+        build: { name, package: name[0] ?? '', sha256: name, tarball: Buffer.alloc(0) },
+        scenarios: ['a', 'b'],
+        flags: [],
+        seeds: null,
+        from: null,
+        batchMs: 1,
+        mutants: null,
+        ...more,
+      });
+    const next = async (count: number): Promise<string[]> => {
+      if (count === 0) return [];
+      const job = (await take(db)) as Job & { data: Batch };
+      expect([
+        await finish(db, job, () => sleep(0)),
+        await finish(db, job, () => expect.unreachable()),
+      ]).toEqual([true, false]);
+      return [
+        `${job.data.campaign}${(await strandOf(db.sql, job.data.strand)).scenario}${job.data.from}`,
+        ...(await next(count - 1)),
+      ];
+    };
+    await ask('m', { seeds: 1, mutants: ['x'] });
+    await ask('p1', { scenarios: ['a'], seeds: 12 });
+    await ask('p2', { scenarios: ['a'], seeds: 4 });
+    expect(new Set(await next(4))).toEqual(new Set(['3a1', '2a1', '2a5', '2a9']));
+    expect([await next(1), await take(db)]).toEqual([['1mutants0'], 'done']);
+    await ask('p3', {});
+    await ask('p4', {});
+    expect(new Set(await next(2))).toEqual(new Set(['5a13', '5b1']));
+    await db.sql(
+      `insert into fleet.failures (package, signature, sentence, strand, seed, seeds, last_build) values ('p', '', '', 2, 1, 1, 1)`,
+    );
+    expect((await next(20)).filter((each) => each.startsWith('5a'))).toHaveLength(16);
+  });
+
+  it('what the database refuses is a sentence without the password', async () => {
+    const { db } = await fleetOf('newer', '');
+    await db.sql(
+      `update fleet.format set format = 2; create schema detcd_taken; create user guest password '${password}'`,
+    );
+    const { url } = postgres;
+    for (const [address, name, creates, sentence] of [
+      [url.replace(/\d+\/p/, '1/p'), 'a', true, 'Is a Postgres running there?'],
+      [`${url}2`, 'a', true, 'createdb'],
+      [url.replace('@', '2@'), 'a', true, 'Check the user and the password'],
+      [url.replace('fleet:', 'fleet:1/'), 'a', true, 'percent-encoded'],
+      [url.replace('fleet', 'guest'), 'a', true, 'needs CREATE'],
+      [url, 'newer', true, 'has format 2'],
+      [url, 'taken', true, "somebody else's"],
+      [url, 'absent', false, 'has no fleet "absent"'],
+    ] as const) {
+      const said = await Database.open({ address, name, creates }).catch(String);
+      expect(said).toContain(sentence);
+      expect(said).not.toContain(password);
+    }
+  });
+});

@@ -1,0 +1,349 @@
+/**
+ * The readers of files, which strangers send: traces, histories in each format, results of swarms, members' logs and databases. Each input is a file, the
+ * end of its name says what it claims to be, and every command that reads such files must say what it thinks of it:
+ *
+ *     with one of the documented exit codes and no stack, without a control character of the file's, in time, and in bounded memory
+ *
+ * Checksums are made right again after most changes: without that, nearly all inputs end at the first one.
+ */
+import { type ChildProcess, execFileSync, fork } from 'node:child_process';
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { gunzipSync, gzipSync } from 'node:zlib';
+import { packageRoot } from '../../core/real/config/package_root.ts';
+import { crc32c } from '../../core/base/bytes.ts';
+import { isSealed, seal, sealBytes } from '../../core/storage/backend/page.ts';
+import { FrameWriter, type RecordType, SegmentReader } from '../../core/storage/wal/record.ts';
+import type { RandomStream } from '../../sim/world/random.ts';
+import { scratchDirectory } from '../etcd_process.ts';
+import { ServeProcess } from '../real/serve/serve_process.ts';
+import { mutateBytes, mutatedJson } from './mutate.ts';
+import type { ReadResult } from './reader.ts';
+
+const program = fileURLToPath(new URL('bin/detcd.mjs', packageRoot));
+
+/** Of the processor, not of the clock. */
+const processorMsMax = 10_000;
+const residentBytesMax = 1.5 * 2 ** 30;
+/** After so many files a reader ends, so that its memory says something of a file. */
+const filesPerReader = 200;
+const exitCodes: ReadonlySet<number> = new Set([0, 1, 2, 3]);
+
+/** Whatever a terminal would obey, or that turns the text around. Ends of lines may stand, and nothing is in color here. */
+// oxlint-disable-next-line no-control-regex
+const control = /\r(?!\n)|[\0-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\u200e\u200f\u202a-\u202e\u2066-\u2069]/;
+
+/** Files that a build of this program, or others, wrote. */
+export class Samples {
+  readonly folder = scratchDirectory();
+  private readonly files = new Map<string, Buffer>();
+
+  constructor() {
+    const at = (name: string): string => join(this.folder, name);
+    const detcd = (...args: string[]): void =>
+      void execFileSync(process.execPath, [program, ...args], { stdio: 'ignore' });
+    detcd('run', 'calm-days', '--duration=1s', '--clients=2', `--out=${at('run')}`, `--history=${at('own')}`);
+    detcd('swarm', 'calm-days', '--duration=1s', '--seeds=2', '--jobs=1', `--out=${at('swarm')}`);
+    detcd('export', at('run/trace.detcd'), '--member=n1', '--at=end', '--clean', at('member-whole'));
+    detcd('convert', at('run/trace.detcd'), at('lines.jsonl'));
+    const [segment = ''] = readdirSync(at('member-whole/member/wal'));
+    const paths = {
+      detcd: 'run/trace.detcd',
+      jsonl: 'lines.jsonl',
+      results: 'swarm/results.jsonl',
+      wal: `member-whole/member/wal/${segment}`,
+      db: 'member-whole/member/snap/db',
+    };
+    for (const [kind, path] of Object.entries(paths)) this.files.set(kind, readFileSync(at(path)));
+    this.files.set('history', readFileSync(at('own')));
+  }
+
+  of(kind: FileKind): Buffer {
+    return this.files.get(kind) as Buffer;
+  }
+
+  /** The whole member, with this file in place of its own. */
+  memberWith(kind: 'wal' | 'db', path: string): string {
+    const directory = join(this.folder, 'member');
+    rmSync(directory, { recursive: true, force: true });
+    cpSync(join(this.folder, 'member-whole'), directory, { recursive: true });
+    const [segment = ''] = readdirSync(join(directory, 'member/wal'));
+    cpSync(path, join(directory, kind === 'wal' ? `member/wal/${segment}` : 'member/snap/db'));
+    return directory;
+  }
+
+  remove(): void {
+    rmSync(this.folder, { recursive: true, force: true });
+  }
+}
+
+interface Reader {
+  readonly mutate: (sample: Buffer, random: RandomStream) => Buffer;
+  /** Command lines; `out` is a folder for what they write. */
+  readonly commands: (path: string, out: string, samples: Samples) => readonly (readonly string[])[];
+}
+
+const foreignHistories = [
+  'INFO  jepsen.util - 0\t:invoke\t:write\t3\nINFO  jepsen.util - 0\t:ok\t:write\t3\nINFO  jepsen.util - 1\t:invoke\t:cas\t[3 4]\n',
+  '{:process 0, :type :invoke, :f :write, :value 3}\n{:process 0, :type :ok, :f :write, :value 3}\n',
+  '{:process 0, :type :invoke, :f :put, :key "0", :value "x"}\n{:process 0, :type :ok, :f :put, :key "0", :value "x"}\n',
+  '{"type":"recipe","recipe":"lock"}\n{"type":"hold","resource":"l","owner":"x","token":5,"call":0,"return":1,"released":2}\n',
+  '{"type":"recipe","recipe":"queue","drained":true}\n{"type":"enqueue","value":"x","call":0,"return":1}\n',
+].map((text) => Buffer.from(text));
+
+export const readers = {
+  history: {
+    mutate: (sample, random) => {
+      const lines = mutatedLines(random.chance(1, 2) ? sample : random.pick(foreignHistories), random);
+      return random.chance(1, 6) ? gzipSync(lines) : lines;
+    },
+    commands: (path, out) => [['check', path, '--explain', '--html', `${out}/page.html`]],
+  },
+  detcd: {
+    mutate: mutatedTrace,
+    commands: (path, out, { folder }) => [
+      ['convert', path, `${out}/trace.jsonl`],
+      ['convert', path, `${out}/trace.json`],
+      ['convert', path, `${out}/page.html`],
+      ['diff', path, `${folder}/run/trace.detcd`],
+      ['replay', path],
+    ],
+  },
+  jsonl: {
+    mutate: mutatedLines,
+    commands: (path, out) => [['convert', path, `${out}/trace.detcd`]],
+  },
+  results: {
+    mutate: mutatedLines,
+    commands: (path, out) => [['report', path, '--html', `${out}/page.html`]],
+  },
+  wal: {
+    mutate: mutatedLog,
+    commands: (path, _out, samples) => {
+      const directory = samples.memberWith('wal', path);
+      return [['dump-logs', directory], ['import', directory, '--check'], ...servedAlone(path, directory)];
+    },
+  },
+  db: {
+    mutate: mutatedDatabase,
+    commands: (path, _out, samples) => {
+      const directory = samples.memberWith('db', path);
+      return [
+        ['dump-db', path],
+        ['dump-db', path, 'key'],
+        ['import', directory, '--check'],
+        ...servedAlone(path, directory),
+      ];
+    },
+  },
+} as const satisfies Readonly<Record<string, Reader>>;
+
+/** A member that goes on alone, where nobody finds it. It takes a process of its own, so few files are tried so: by their length. */
+function servedAlone(path: string, directory: string): readonly (readonly string[])[] {
+  if (statSync(path).size % 10 !== 0) return [];
+  const anywhere = 'http://127.0.0.1:0';
+  const flags = [
+    `--data-dir=${directory}`,
+    `--listen-client-urls=${anywhere}`,
+    `--advertise-client-urls=${anywhere}`,
+    `--listen-peer-urls=${anywhere}`,
+    '--force-new-cluster',
+  ];
+  return [['serve', ...flags]];
+}
+
+/** A member serves until it is told to stop, and so has a process of its own. */
+async function serveUntilReady(flags: readonly string[]): Promise<ReadResult> {
+  const member = new ServeProcess(flags);
+  await member.isReady().catch(() => undefined);
+  const { code, log } = await member.end('SIGTERM');
+  return { code: code ?? -1, thrown: null, output: log };
+}
+
+export type FileKind = keyof typeof readers;
+const kinds = Object.keys(readers) as readonly FileKind[];
+
+export function anyFile(
+  random: RandomStream,
+  samples: Samples,
+): { readonly kind: FileKind; readonly bytes: Buffer } {
+  const kind = random.pick(kinds);
+  return { kind, bytes: readers[kind].mutate(samples.of(kind), random) };
+}
+
+// --- changes that leave a file's checksums right
+
+/** One or two lines, of JSON if they were. */
+function mutatedLines(sample: Buffer, random: RandomStream): Buffer {
+  if (random.chance(1, 5)) return mutateBytes(sample, random);
+  const lines = sample.toString().split('\n');
+  const changed: (readonly string[])[] = lines.map((line) => [line]);
+  for (let left = random.between(1, 2); left > 0; left--) {
+    const at = random.chance(1, 3) ? 0 : random.below(lines.length);
+    const line = lines[at] as string;
+    const other = line.startsWith('{"')
+      ? mutatedJson(JSON.parse(line), random)
+      : mutateBytes(Buffer.from(line), random).toString();
+    changed[at] = random.chance(1, 6) ? [line, other] : [other];
+  }
+  return Buffer.from(changed.flat().join('\n'));
+}
+
+const traceHeadBytes = 12;
+
+/** One section of a trace (sim/trace/codec.ts): its length, bytes and checksum. The first is JSON. */
+function mutatedTrace(sample: Buffer, random: RandomStream): Buffer {
+  const plain = gunzipSync(sample);
+  if (random.chance(1, 5)) return mutateBytes(random.chance(1, 2) ? sample : plain, random);
+  const sections: Buffer[] = [];
+  for (let at = traceHeadBytes; at < plain.length;) {
+    const end = at + 4 + plain.readUInt32LE(at);
+    sections.push(plain.subarray(at + 4, end));
+    at = end + 4;
+  }
+  const which = random.chance(1, 3) ? 0 : random.below(sections.length);
+  const section = sections[which] as Buffer;
+  sections[which] =
+    which === 0
+      ? Buffer.from(mutatedJson(JSON.parse(section.toString()), random))
+      : mutateBytes(section, random);
+  const written = sections.flatMap((each) => [uint32(each.length), each, uint32(crc32c(0, each))]);
+  return gzipSync(Buffer.concat([plain.subarray(0, traceHeadBytes), ...written]));
+}
+
+function uint32(value: number): Buffer {
+  const bytes = Buffer.alloc(4);
+  bytes.writeUInt32LE(value >>> 0);
+  return bytes;
+}
+
+/** One record of a log, with the chain of checksums behind it. */
+function mutatedLog(sample: Buffer, random: RandomStream): Buffer {
+  if (random.chance(1, 4)) return mutateBytes(sample, random);
+  const reader = new SegmentReader(sample, 0);
+  const records: { type: RecordType; data: Uint8Array | null }[] = [];
+  while (reader.next())
+    records.push({ type: reader.type, data: reader.hasData ? Uint8Array.from(reader.data) : null });
+  const at = random.below(records.length);
+  const { type, data } = records[at] as (typeof records)[0];
+  if (random.chance(1, 4)) records.splice(random.below(records.length), random.below(3), { type, data });
+  else records[at] = { type, data: data === null ? null : Uint8Array.from(mutateBytes(data, random)) };
+  const writer = new FrameWriter(0);
+  for (const record of records) writer.append(record.type, record.data);
+  return Buffer.from(writer.view());
+}
+
+const pageBytes = 4096;
+
+/** One page of a database, sealed again if it was. */
+function mutatedDatabase(sample: Buffer, random: RandomStream): Buffer {
+  if (random.chance(1, 5)) return mutateBytes(sample, random);
+  const out = Buffer.from(sample);
+  const start = pageBytes * random.below(Math.floor(out.length / pageBytes));
+  const page = out.subarray(start, start + pageBytes);
+  const wasSealed = isSealed(page);
+  // Most of a page is empty: what is at its beginning tells more.
+  const used = random.pick([64, 400, pageBytes - sealBytes]);
+  mutateBytes(page.subarray(0, used), random).copy(page, 0, 0, used);
+  if (wasSealed) seal(page, pageBytes - sealBytes);
+  return out;
+}
+
+// --- the process that reads
+
+/** Reads in a process of its own, which is another one after it broke. */
+export class ReaderProcess {
+  private child: ChildProcess | null = null;
+  private readCount = 0;
+  private readonly samples: Samples;
+
+  constructor(samples: Samples) {
+    this.samples = samples;
+  }
+
+  /** What is wrong with how a command reads this file, which one follows from its length, or how any does; null: nothing. */
+  async judge(kind: FileKind, bytes: Buffer, which: 'one' | 'all'): Promise<string | null> {
+    const path = join(this.samples.folder, `input.${kind}`);
+    const out = join(this.samples.folder, 'out');
+    writeFileSync(path, bytes);
+    mkdirSync(out, { recursive: true });
+    const reader: Reader = readers[kind];
+    const commands = reader.commands(path, out, this.samples);
+    const one = bytes.length % commands.length;
+    for (const args of which === 'all' ? commands : commands.slice(one, one + 1)) {
+      const wrong = wrongWith(await (args[0] === 'serve' ? serveUntilReady(args.slice(1)) : this.read(args)));
+      if (wrong !== null)
+        return `detcd ${args.join(' ').replaceAll(`${this.samples.folder}/`, '')}: ${wrong}`;
+    }
+    return null;
+  }
+
+  private read(args: readonly string[]): Promise<ReadResult | string> {
+    if (this.readCount++ % filesPerReader === 0) this.end();
+    this.child ??= fork(new URL('dist/test/fuzz/reader.js', packageRoot), {
+      stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+    });
+    const { child } = this;
+    const { pid = 0 } = child;
+    const begunMs = processorMs(pid);
+    return new Promise((resolve) => {
+      let said = '';
+      const hear = (piece: Buffer): void => void (said = (said + piece.toString()).slice(-3000));
+      const finish = (result: ReadResult | string): void => {
+        clearInterval(watch);
+        child.removeAllListeners();
+        child.stderr?.off('data', hear);
+        if (typeof result === 'string') this.end();
+        resolve(result);
+      };
+      const watch = setInterval(() => {
+        if (processorMs(pid) - begunMs > processorMsMax)
+          finish(args[0] === 'replay' ? noResult : `took more than ${processorMsMax} ms`);
+        else if (residentBytes(pid) > residentBytesMax)
+          finish(`took ${Math.round(residentBytes(pid) / 1e6)} MB of memory`);
+      }, 50);
+      child.stderr?.on('data', hear);
+      child.once('message', (result) => finish(result as ReadResult));
+      child.once('exit', (code, signal) => finish(`the process ended (${code ?? signal}): ${said}`));
+      child.send(args);
+    });
+  }
+
+  end(): void {
+    this.child?.kill('SIGKILL');
+    this.child = null;
+  }
+}
+
+/** A run may be long, and whoever replays it wants that: given up without a word. */
+const noResult: ReadResult = { code: 0, thrown: null, output: '' };
+
+function wrongWith(result: ReadResult | string): string | null {
+  if (typeof result === 'string') return result;
+  const { code, thrown, output } = result;
+  if (thrown !== null) return thrown.slice(0, 2000);
+  if (!exitCodes.has(code)) return `exit code ${code}`;
+  const stack = /^.*\n +at .*\.js:\d+.*$/m.exec(output);
+  if (stack !== null) return `a stack: ${stack[0]}`;
+  const raw = control.exec(output);
+  if (raw === null) return null;
+  return `a control character as it is: ${JSON.stringify(output.slice(Math.max(0, raw.index - 60), raw.index + 20))}`;
+}
+
+/** Of the main thread. 0 where there is no /proc. */
+function processorMs(pid: number): number {
+  return Number(procText(pid, 'schedstat').split(' ')[0]) / 1e6;
+}
+
+function residentBytes(pid: number): number {
+  return Number(procText(pid, 'statm').split(' ')[1] ?? 0) * 4096;
+}
+
+function procText(pid: number, name: string): string {
+  try {
+    return readFileSync(`/proc/${pid}/${name}`, 'latin1');
+  } catch {
+    return '';
+  }
+}

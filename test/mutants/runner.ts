@@ -1,0 +1,33 @@
+/** The mutated program: a process with one mistake switched on, or none (-1), that makes the runs which it is told to. */
+import { counts } from './switch.ts';
+import { findScenario } from '../../scenarios/catalogue.ts';
+import { runScenario } from '../../scenarios/any_run.ts';
+import type { Scenario } from '../../sim/etcd/scenario.ts';
+
+export interface Run {
+  readonly scenario: string;
+  readonly seed: string;
+}
+
+export interface Ran {
+  /** The check that broke; null if none did. */
+  readonly check: string | null;
+  readonly digest: string;
+  readonly reached: readonly number[];
+  readonly differed: readonly (readonly [id: number, times: number])[];
+}
+
+/** What was worked out while the modules were loaded is part of every run. */
+const atStart = structuredClone(counts);
+
+process.on('message', ({ scenario, seed }: Run) => {
+  Object.assign(counts, structuredClone(atStart));
+  const { verdict, digest } = runScenario({ scenario: findScenario(scenario) as Scenario, seed }).info;
+  const check = verdict.passed ? null : (verdict.violations[0]?.check ?? 'a check is undecided');
+  process.send?.({
+    check,
+    digest,
+    reached: [...counts.reached.keys()],
+    differed: [...counts.differed],
+  } satisfies Ran);
+});

@@ -1,0 +1,96 @@
+/**
+ * What is done with a committed request whose user has lost the right to it since it was proposed. Nobody can time that from outside, so the
+ * proposals are forged: a member takes them from whoever reaches its address.
+ */
+import { describe, expect, it } from 'vitest';
+import type { RequestOp, TxnRequest } from '../../core/api/kv.ts';
+import { encodeRaftRequest } from '../../core/api/raft_request.ts';
+import { encodeBase64 } from '../../core/base/base64.ts';
+import { type ByteString, fromText as text } from '../../core/base/bytes.ts';
+import type { NodeId } from '../../core/base/ids.ts';
+import { makeEntry } from '../../core/raft/entry.ts';
+import { makeProp } from '../../core/raft/message.ts';
+import { WideIds } from '../../core/real/config/member_config.ts';
+import { headersOf } from '../../core/real/peers/dialer.ts';
+import { encodePeerMessage } from '../../core/real/peers/streams.ts';
+import { hasEtcd, withEtcd } from '../etcd_process.ts';
+import { freePort, withDetcd } from '../real/serve/detcd_here.ts';
+
+const put = (key: string, more: object = {}): RequestOp => ({
+  kind: 'put',
+  put: { key: text(key), ...more },
+});
+const txn = (parts: Partial<TxnRequest>): RequestOp => ({
+  kind: 'txn',
+  txn: { compare: [], success: [], failure: [], ...parts },
+});
+const ask = (key: string): TxnRequest['compare'] => [
+  { target: 'VERSION', result: 'LESS', version: 9, key: text(key) },
+];
+
+/** By the key that it puts if it is done. alice may write, but not read, from w to x, and lease 7 holds a key that is not hers. */
+const requests: Readonly<Record<string, RequestOp>> = {
+  w1: put('w1'),
+  w2: txn({ success: [put('w2')] }),
+  w3: txn({ success: [txn({ success: [put('w3')] })] }),
+  w4: txn({ success: [put('w4', { prev_kv: true })] }),
+  w5: txn({ success: [put('w5', { lease: 7n })] }),
+  w6: txn({ compare: ask('w6'), success: [txn({ success: [put('w6')] })] }),
+  w7: put('w7', { prev_kv: true }),
+  w8: put('w8', { lease: 7n }),
+  b1: txn({ success: [put('b1')] }),
+  b2: txn({ success: [txn({ success: [put('b2')] })] }),
+  b3: txn({ success: [put('w9'), txn({ success: [put('b3')] })] }),
+};
+
+/** The keys that are there after alice's requests, proposed before her rights changed last, or after it. */
+async function keysDone(url: string, peerUrl: string, isLate: boolean): Promise<readonly string[]> {
+  const call = async (path: string, body: object, token = ''): Promise<Record<string, never>> => {
+    const headers = token === '' ? {} : { authorization: token };
+    const response = await fetch(`${url}/v3/${path}`, {
+      method: 'POST',
+      body: JSON.stringify(body),
+      headers,
+    });
+    return (await response.json()) as Record<string, never>;
+  };
+  const key = (name: string): string => encodeBase64(text(name));
+  await call('lease/grant', { ID: 7, TTL: 1000 });
+  await call('kv/put', { key: key('other'), lease: 7 });
+  for (const name of ['root', 'alice']) {
+    await call('auth/user/add', { name, password: 'pw' });
+    await call('auth/role/add', { name });
+    await call('auth/user/grant', { user: name, role: name });
+  }
+  const perm = { permType: 'WRITE', key: key('w'), range_end: key('x') };
+  await call('auth/role/grant', { name: 'alice', perm });
+  await call('auth/enable', {});
+  // It began with 1, and each of the seven changes counted.
+  const auth_revision = isLate ? 7 : 8;
+  const told = await fetch(`${peerUrl}/members`);
+  const [ids, stranger] = [new WideIds(), 5 as NodeId];
+  const to = ids.local(BigInt(/"id":(\d+)/.exec(await told.text())?.[1] ?? 0));
+  const clusterId = BigInt(`0x${told.headers.get('x-etcd-cluster-id') ?? ''}`);
+  const headers = headersOf({ id: stranger, clusterId, ids, peerUrls: [] });
+  for (const [i, request] of Object.values(requests).entries()) {
+    const header = { ID: 1000 + i, username: 'alice' as ByteString, auth_revision, as34: true };
+    const entry = makeEntry(0, 0, 0, encodeRaftRequest({ header, request }));
+    const body = encodePeerMessage(makeProp(to, stranger, [entry]), ids);
+    expect((await fetch(`${peerUrl}/raft`, { method: 'POST', headers, body })).status).toBe(204);
+  }
+  const { token } = await call('auth/authenticate', { name: 'root', password: 'pw' });
+  const { kvs = [] } = await call('kv/range', { key: key('\0'), range_end: key('\0') }, token);
+  return (kvs as { key: string }[]).map((kv) => atob(kv.key)).filter((name) => name in requests);
+}
+
+describe.skipIf(!hasEtcd)('a committed request of a user', () => {
+  it.each([false, true])(
+    'is done as in a real etcd 3.4; proposed before a change of rights: %s',
+    async (isLate) => {
+      const peerUrl = `http://127.0.0.1:${await freePort()}`;
+      const args = [`--listen-peer-urls=${peerUrl}`];
+      const theirs = await withEtcd({ args }, ({ url }) => keysDone(url, peerUrl, isLate));
+      expect(await withDetcd({ args }, ({ url }) => keysDone(url, peerUrl, isLate))).toEqual(theirs);
+    },
+  );
+});

@@ -1,0 +1,156 @@
+import { describe, expect, it } from 'vitest';
+import { type BugId, noBugs } from '../../../core/bugs.ts';
+import type { NodeId } from '../../../core/base/ids.ts';
+import { ExploredNode } from '../../../sim/etcd/explored_node.ts';
+import { explore, type ExploreOptions, type World, Worlds } from '../../../sim/etcd/raft_search.ts';
+import { RandomStream } from '../../../sim/world/random.ts';
+
+const bounds = { timeouts: 2, proposals: 1, crashes: 1, duplicates: 0 };
+const small: ExploreOptions = { members: 3, depth: 6, bounds, statesMax: 50_000, goOn: () => true };
+const many = { timeouts: 9, proposals: 9, crashes: 9, duplicates: 9 };
+const worlds = new Worlds(3, many, noBugs, true);
+
+/** Follows the actions with these words. */
+function follow(start: World, ...words: readonly string[]): World {
+  return followIn(worlds, start, words);
+}
+
+function followIn(all: Worlds, start: World, words: readonly string[]): World {
+  return words.reduce((world, wanted) => {
+    const action = all.actionsIn(world).find(({ text }) => text === wanted);
+    if (action === undefined) throw new Error(`nothing like "${wanted}" can happen`);
+    const next = all.after(world, action);
+    if (typeof next === 'string') throw new Error(next);
+    return next;
+  }, start);
+}
+
+const start = worlds.first;
+
+/** n(one) wins term 2 with the vote of n(two). */
+const election = (one: number, two: number): string[] => [
+  `n${one} campaigns`,
+  `the disk of n${one} has what was written`,
+  `MsgVote of term 2 from n${one} arrives at n${two}`,
+  `the disk of n${two} has what was written`,
+  `MsgVoteResp of term 2 from n${two} arrives at n${one}`,
+];
+
+describe('the small world', () => {
+  it('elects a leader, replicates and commits', () => {
+    const led = follow(start, ...election(1, 2));
+    expect(led.members[0]?.node.raw.role).toBe('leader');
+    const done = follow(
+      led,
+      'the disk of n1 has what was written',
+      'MsgApp of term 2 from n1 arrives at n2',
+      'the disk of n2 has what was written',
+      'MsgAppResp of term 2 from n2 arrives at n1',
+    );
+    expect(done.past.committed).toEqual([{ entry: '2', inTerm: 2 }]);
+    expect(led.past.committed).toEqual([]);
+  });
+
+  it('keeps promises back until the disk has what they promise, and a crash loses what it had not', () => {
+    const asked = follow(start, ...election(1, 2).slice(0, 3));
+    expect(asked.network.map(({ arrival }) => arrival.at)).toEqual([2]);
+    const synced = follow(asked, 'the disk of n2 has what was written');
+    expect(synced.network.map(({ arrival }) => arrival.at)).toEqual([2, 0]);
+    expect(follow(asked, 'n2 loses power and starts again').members[1]?.node.raw.vote).toBe(0);
+    expect(follow(synced, 'n2 loses power and starts again').members[1]?.node.raw.vote).toBe(1);
+  });
+
+  it('lets a candidate of an earlier term win late, without what a later term has committed', () => {
+    const late = follow(
+      start,
+      ...election(1, 2).slice(0, 4),
+      'n2 campaigns',
+      'MsgVote of term 3 from n2 arrives at n3',
+      'the disk of n2 has what was written',
+      'the disk of n3 has what was written',
+      'MsgVoteResp of term 3 from n3 arrives at n2',
+      'MsgApp of term 3 from n2 arrives at n3',
+      'the disk of n2 has what was written',
+      'the disk of n3 has what was written',
+      'MsgAppResp of term 3 from n3 arrives at n2',
+      'MsgVoteResp of term 2 from n2 arrives at n1',
+    );
+    expect(late.members.map(({ node }) => [node.raw.role, node.raw.term])).toEqual([
+      ['leader', 2],
+      ['leader', 3],
+      ['follower', 3],
+    ]);
+  });
+
+  it('is at any time what the core makes of the same actions, one after the other', () => {
+    const random = new RandomStream('explore');
+    for (let path = 0; path < 8; path++) {
+      const voters = [1, 2, 3] as NodeId[];
+      const nodes = voters.map((id) => new ExploredNode(id, voters, noBugs));
+      let world = start;
+      for (let i = 0; i < 40; i++) {
+        const actions = worlds.actionsIn(world);
+        const action = actions[random.below(actions.length)] as (typeof actions)[number];
+        const next = worlds.after(world, action);
+        if (typeof next === 'string') throw new Error(next);
+        world = next;
+        action.act(nodes[action.at] as ExploredNode);
+        expect(world.members[action.at]?.node.wholeText()).toBe(nodes[action.at]?.wholeText());
+      }
+    }
+  });
+});
+
+describe('a digest of a world', () => {
+  it('is the same for members with other numbers, and only then', () => {
+    const elected = (symmetry: boolean) => {
+      const of = new Worlds(3, many, noBugs, symmetry);
+      const elections = [election(1, 2), election(3, 1), election(2, 3)];
+      return new Set(elections.map((words) => String(of.digestOf(followIn(of, of.first, words)))));
+    };
+    expect(elected(true).size).toBe(1);
+    expect(elected(false).size).toBe(3);
+    const earlier = follow(start, ...election(1, 2).slice(0, 4));
+    expect(elected(true)).not.toContain(String(worlds.digestOf(earlier)));
+  });
+});
+
+describe('following everything', () => {
+  it('finds nothing wrong, and says how far it looked', () => {
+    const found = explore(small);
+    expect(found.violation).toBe(null);
+    expect(found).toMatchObject({ depth: 6, states: 446, transitions: 1098, duplicates: 653, frontier: 248 });
+    expect(explore(small)).toEqual(found);
+  });
+
+  it('counts fewer states with symmetry, and comes to the same', () => {
+    const all = explore({ ...small, symmetry: false });
+    const folded = explore(small);
+    expect(all.violation).toBe(null);
+    expect(all.states).toBeGreaterThan(4 * folded.states);
+    expect(all.states).toBeLessThanOrEqual(6 * folded.states);
+  });
+
+  it('comes to an end when nothing more can happen', () => {
+    const bound = { timeouts: 1, proposals: 0, crashes: 0, duplicates: 0 };
+    const found = explore({ ...small, members: 2, depth: 100, bounds: bound });
+    expect(found).toMatchObject({ frontier: 0, violation: null });
+    expect(found.depth).toBeLessThan(40);
+  });
+
+  it('stops at its bounds', () => {
+    expect(explore({ ...small, statesMax: 100 }).states).toBeLessThan(130);
+    expect(explore({ ...small, goOn: () => false })).toMatchObject({ states: 1, depth: 0, frontier: 1 });
+  });
+
+  it('finds the planted bug by the shortest way: two leaders of one term, because a vote was not synced', () => {
+    const bugs = new Set<BugId>(['respond-before-fsync']);
+    const { violation, depth } = explore({ ...small, depth: 10, bugs });
+    expect(violation?.sentence).toMatch(/^election safety: n\d and n\d lead in term 2$/);
+    expect(violation?.path).toHaveLength(7);
+    expect(depth).toBe(6);
+    expect(violation?.path.filter((each) => each.includes('loses power'))).toHaveLength(1);
+    // Without a crash nobody notices.
+    expect(explore({ ...small, bugs, bounds: { ...bounds, crashes: 0 } }).violation).toBe(null);
+  });
+});

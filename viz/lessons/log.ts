@@ -1,0 +1,486 @@
+/** Lessons on the log: how an entry is committed, and two ways to lose one that seemed to be. */
+import { messageTypeNames } from '../../sim/faults/message_types.ts';
+import { Kind } from '../../sim/trace/kinds.ts';
+import type { RunModel } from '../model/run_model.ts';
+import {
+  arg,
+  becomes,
+  begins,
+  between,
+  count,
+  delivered,
+  done,
+  event,
+  type Find,
+  itsReturn,
+  laneOf,
+  lastBefore,
+  leaderAt,
+  type Lesson,
+  nameOf,
+  nsOf,
+  onItsLane,
+  returns,
+  sent,
+  stateOf,
+  thereafter,
+  who,
+} from './lesson.ts';
+
+// --- replication
+
+const isPut = ({ kind }: { readonly kind: number }): boolean => kind === 0;
+/** The leader knows that something is committed. */
+const leaderCommits: Find = event('commit', (run, at) => leaderAt(run, at) === laneOf(run, at));
+const followerCommits: Find = event('commit', (run, at) => leaderAt(run, at) !== laneOf(run, at));
+const carriesEntries = sent('MsgApp', (run, at) => arg(run, at, 'send', 'entries') > 0);
+
+export const replication: Lesson = {
+  id: 'replication',
+  title: 'A write is replicated',
+  summary:
+    'What happens between a client’s put and its answer, and how a member catches up that missed something.',
+  runs: [{ name: 'replication', scenario: 'lesson-replication', seed: '1' }],
+  steps: [
+    {
+      title: 'An entry for the log',
+      waits: 'a put to begin',
+      when: thereafter(becomes('leader'), thereafter(returns(isPut), begins(isPut))),
+      camera: { beforeMs: 15, afterMs: 12 },
+      text: 'A client asks some member to put a value; whoever is asked passes it on to the leader, which appends an entry to its log. The entry must come to the others’ logs, and to disks.',
+      question: {
+        ask: 'What does the leader do first?',
+        choices: [
+          'It syncs the entry to its own disk, then sends it',
+          'It sends it to the others while its own disk still works',
+          'It answers the client',
+        ],
+        right: 1,
+      },
+      reveal: carriesEntries,
+      answer: ({ run, shown }) =>
+        `${who(run, shown)} sends at once; its own disk is one of three that must have the entry, and no more special than the others (Raft thesis, 10.2.1). The line under its lane is its fsync, still under way.`,
+      assert: {
+        says: 'The append left before the leader’s disk was done.',
+        holds: ({ run, shown }) => {
+          const starts = event('syncStart', (r, e) => laneOf(r, e) === laneOf(run, shown));
+          const near = starts(run, shown - 12);
+          const end = event('syncDone', (r, e) => r.trace.causes[e] === near)(run, near);
+          return near >= 0 && end > shown;
+        },
+      },
+    },
+    {
+      title: 'Committed',
+      waits: 'the first answer to the append',
+      when: delivered('MsgAppResp'),
+      camera: { beforeMs: 40, afterMs: 6 },
+      text: 'One of the two followers has the entry on its disk and says so. The other one has not answered yet.',
+      question: {
+        ask: 'What does the leader know now?',
+        choices: [
+          'The entry is committed: two of three have it',
+          'Nothing yet: it needs all answers',
+          'It may tell the client, but not commit',
+        ],
+        right: 0,
+      },
+      reveal: (run, at) => leaderCommits(run, at - 6),
+      answer: ({ run, shown }) =>
+        `${who(run, shown)} counts a majority, itself included, and takes the entry for committed: every later leader will have it. Then it applies it.`,
+      assert: {
+        says: 'One answer was enough.',
+        holds: ({ run, at, shown }) =>
+          laneOf(run, at) === laneOf(run, shown) && run.trace.timesNs[at] === run.trace.timesNs[shown],
+      },
+    },
+    {
+      title: 'The others hear of it',
+      waits: 'the leader to send on',
+      when: sent('MsgApp'),
+      camera: { beforeMs: 60, afterMs: 6 },
+      text: 'The followers have the entry, but do not know that it is committed, and so they have not applied it.',
+      question: {
+        ask: 'How do they learn it?',
+        choices: [
+          'From the next message of the leader: each carries its commit index',
+          'They ask each other and count',
+          'By a second fsync',
+        ],
+        right: 0,
+      },
+      reveal: followerCommits,
+      answer: ({ run, shown }) =>
+        `${who(run, shown)} finds the commit index in an append and applies the entry. A follower always knows a little less than its leader: that is why it can’t answer reads by itself.`,
+      assert: {
+        says: 'The follower knew it after the leader, never before.',
+        holds: ({ run, shown }) => {
+          const leader = leaderAt(run, shown);
+          const { commit } = stateOf(run, leader, shown);
+          return leader !== laneOf(run, shown) && commit >= arg(run, shown, 'commit', 'index');
+        },
+      },
+    },
+    {
+      title: 'One is cut off',
+      waits: 'a cut',
+      when: done('cut'),
+      camera: { beforeMs: 60, afterMs: 20 },
+      text: 'A follower is cut off from the other two.',
+      question: {
+        ask: 'What becomes of the next put?',
+        choices: ['It waits until all are back', 'It is answered as before', 'It is refused'],
+        right: 1,
+      },
+      reveal: thereafter(begins(isPut), itsReturn),
+      answer: ({ run, shown }) =>
+        `It is done: two of three are a majority. The leader goes on sending to the third, and its messages end at crosses. ${who(run, shown)} notices nothing.`,
+      assert: {
+        says: 'The put was acknowledged, and the member that is cut off does not know of it.',
+        holds: ({ run, shown }) => {
+          const states = run.members.map(({ id }) => stateOf(run, id, shown).commit);
+          return run.trace.arg(shown, 1) === 0 && Math.min(...states) < Math.max(...states);
+        },
+      },
+    },
+    {
+      title: 'It catches up',
+      waits: 'the cut to heal',
+      when: done('heal'),
+      camera: { beforeMs: 60, afterMs: 20 },
+      text: 'The cut heals. The follower lacks the entries of the last 0.7 s.',
+      question: {
+        ask: 'Who finds out what it lacks?',
+        choices: [
+          'The follower: it asks for what is missing',
+          'The leader: a message that does not fit is refused, with a hint where to go on from',
+          'Nobody; it gets a copy of everything',
+        ],
+        right: 1,
+      },
+      reveal: thereafter(
+        sent('MsgAppResp', (run, at) => arg(run, at, 'send', 'reject') === 1),
+        onItsLane(event('append')),
+      ),
+      answer: ({ run, at, shown }) =>
+        `${who(run, shown)} refuses what does not follow its last entry, and says where its log ends. The leader sends from there: ${between(run, at, shown)} after the cut healed it has what it missed.`,
+      assert: {
+        says: 'The entries came to the member that had been cut off, and after them it has all of the leader’s.',
+        holds: ({ run, shown }) => {
+          const last = arg(run, shown, 'append', 'firstIndex') + arg(run, shown, 'append', 'count') - 1;
+          const leader = leaderAt(run, shown);
+          return (
+            run.trace.kinds[shown] === Kind.append &&
+            nameOf(run, leader) !== who(run, shown) &&
+            last >= stateOf(run, leader, shown).commit &&
+            count(run, event('append'), shown - 1, shown) === 1
+          );
+        },
+      },
+    },
+  ],
+  end: 'Acknowledged means: on the disks of a majority. Whoever is missing is brought up to date from the leader’s log.',
+};
+
+// --- fsync loss
+
+/** The last index that a lane acknowledged to its leader before an event. */
+function acknowledged(run: RunModel, lane: number, before: number): number {
+  const type = messageTypeNames.indexOf('MsgAppResp');
+  for (let at = before - 1; at >= 0; at--) {
+    if (run.trace.kinds[at] !== Kind.send || run.trace.lanes[at] !== lane) continue;
+    if (arg(run, at, 'send', 'type') === type && arg(run, at, 'send', 'reject') === 0)
+      return arg(run, at, 'send', 'index');
+  }
+  return 0;
+}
+
+const restarted = onItsLane(event('recovered'));
+const slowAcknowledges = event(
+  'send',
+  (run, at) =>
+    arg(run, at, 'send', 'type') === messageTypeNames.indexOf('MsgAppResp') && laneOf(run, at) === slow(run),
+);
+
+/** The member whose disk is made slow. */
+function slow(run: RunModel): number {
+  const at = done('disk')(run, -1);
+  return (JSON.parse(run.trace.text(at, 0)) as { readonly member: number }).member;
+}
+
+export const fsyncLoss: Lesson = {
+  id: 'fsync',
+  title: 'What a power failure takes',
+  summary: 'Why an answer must wait for the disk, shown on a program that does not wait.',
+  runs: [
+    {
+      name: 'answers before its disk is done',
+      scenario: 'bug-respond-before-fsync',
+      seed: '1',
+      bugs: ['respond-before-fsync'],
+    },
+    { name: 'waits for its disk', scenario: 'bug-respond-before-fsync', seed: '1' },
+  ],
+  steps: [
+    {
+      title: 'A slow disk, and a hasty program',
+      waits: 'a disk to become slow',
+      when: done('disk'),
+      camera: { beforeMs: 4, afterMs: 6 },
+      text: ({ run }) =>
+        `The program has a mistake here (bug respond-before-fsync): members answer as soon as they have written, without waiting for the disk. The disk of n${slow(run)} now takes 0.1 s for every fsync.`,
+      question: {
+        ask: ({ run }) => `How soon does n${slow(run)} acknowledge the next entry?`,
+        choices: ['After 0.1 s', 'At once, as if its disk were fast', 'Not at all'],
+        right: 1,
+      },
+      reveal: slowAcknowledges,
+      answer:
+        'At once. What it acknowledged is in its page cache only, where it looks just like on a disk: it can be read back. (Select the event: the inspector shows what a crash now would lose.)',
+      assert: {
+        says: 'No fsync of it had ended between the change of its disk and its first acknowledgement.',
+        holds: ({ run, at, shown }) => lastBefore(run, 'syncDone', laneOf(run, shown), shown) < at,
+      },
+    },
+    {
+      title: 'The power fails',
+      waits: 'the member to lose power',
+      when: event('crash'),
+      camera: { beforeMs: 250, afterMs: 30 },
+      text: ({ run, at }) =>
+        `${who(run, at)} loses power. It had acknowledged the entries up to ${acknowledged(run, laneOf(run, at), at)}.`,
+      question: {
+        ask: 'What does it find when it starts again?',
+        choices: ['All it had acknowledged', 'Only what an fsync had covered', 'Nothing: its disk is empty'],
+        right: 1,
+      },
+      reveal: restarted,
+      answer: ({ run, at, shown }) =>
+        `Its log has ${arg(run, shown, 'recovered', 'entries')} entries. It had said ${acknowledged(run, laneOf(run, at), at)}: everything between is forgotten, by a member on whose word the leader counted.`,
+      assert: {
+        says: 'It came back with less than it had acknowledged.',
+        holds: ({ run, at, shown }) =>
+          arg(run, shown, 'recovered', 'entries') < acknowledged(run, laneOf(run, at), at),
+      },
+    },
+    {
+      title: 'The leader speaks to it',
+      waits: 'the next event of the member that forgot',
+      when: event('role', (run, at) => laneOf(run, at) === slow(run)),
+      camera: { beforeMs: 10, afterMs: 6 },
+      text: 'The leader remembers what that member had acknowledged, and goes on from there.',
+      question: {
+        ask: 'What does the member do with a heartbeat that says: all up to there is committed?',
+        choices: [
+          'It takes it: it will get the entries later',
+          'It stops: it is told that entries are committed that its log never had',
+          'It asks for a snapshot',
+        ],
+        right: 1,
+      },
+      reveal: event('failed'),
+      answer:
+        'It stops itself, rightly: this can’t be if everybody keeps their word. Had it been the majority’s memory that was lost, a write that a client was told of would be gone, and nobody would stop.',
+      assert: {
+        says: 'It is the member that forgot, and a check of the run says that it did.',
+        holds: ({ run, shown }) => laneOf(run, shown) === slow(run) && !run.info.verdict.passed,
+      },
+    },
+    {
+      title: 'The same, with patience',
+      run: 1,
+      waits: 'the power to fail in the run without the mistake',
+      when: event('crash'),
+      camera: { beforeMs: 250, afterMs: 30 },
+      text: ({ run, at }) =>
+        `The same story, without the mistake: answers leave only with the end of the fsync. ${who(run, at)} was slow, but it had acknowledged the entries up to ${acknowledged(run, laneOf(run, at), at)}.`,
+      question: {
+        ask: 'And now, when it starts again?',
+        choices: ['It lacks some of them', 'It has all of them', 'It can’t start'],
+        right: 1,
+      },
+      reveal: restarted,
+      answer: ({ run, at, shown }) =>
+        `It has ${arg(run, shown, 'recovered', 'entries')} entries, no less than it had promised, and gets the others from the leader. The power took what nobody had been told of. (Down for ${between(run, at, shown)}.)`,
+      assert: {
+        says: 'It has all it had acknowledged, and every guarantee held.',
+        holds: ({ run, at, shown }) =>
+          arg(run, shown, 'recovered', 'entries') >= acknowledged(run, laneOf(run, at), at) &&
+          run.info.verdict.passed &&
+          nsOf(run, shown) > nsOf(run, at),
+      },
+    },
+  ],
+  end: 'Written is not durable. An acknowledgement is a promise about the disk, and must come after it.',
+};
+
+// --- figure8
+
+const leads = becomes('leader');
+const ownTerm = (run: RunModel, at: number): number => arg(run, at, 'role', 'term');
+
+/** The leader that has an old entry to send on: the first one, or its friend, in a later term. */
+const leadsAgain: Find = thereafter(leads, thereafter(leads, leads));
+
+function brokenLine(run: RunModel): string {
+  return run.info.verdict.violations.find(({ check }) => check === 'leader completeness')?.sentence ?? '';
+}
+
+export const figure8: Lesson = {
+  id: 'figure-8',
+  title: 'Figure 8',
+  summary: 'Why a leader counts only entries of its own term: the famous counterexample of the Raft paper.',
+  runs: [
+    {
+      name: 'counts any entry',
+      scenario: 'bug-commit-earlier-term',
+      seed: '1',
+      bugs: ['commit-earlier-term'],
+    },
+    { name: 'counts those of its own term', scenario: 'bug-commit-earlier-term', seed: '1' },
+  ],
+  steps: [
+    {
+      title: 'An entry on two of five',
+      waits: 'the leader’s appends to be held up',
+      when: done('cut'),
+      camera: { beforeMs: 300, afterMs: 60 },
+      text: ({ run, at }) =>
+        `Five members, slow links. From now on the appends of n${stateLeader(run, at)}, leader of term 2, reach one friend only; what it appends stands on two of five.`,
+      question: {
+        ask: 'Are those entries committed?',
+        choices: ['Yes', 'No: that takes three', 'As soon as they are on a disk'],
+        right: 1,
+      },
+      reveal: done('cut'),
+      answer:
+        'No, and no client is told anything. Now the two are cut off from the other three, who will soon miss their leader.',
+      assert: {
+        says: 'The leader’s log grew, and what it has appended since is not committed.',
+        holds: ({ run, at, shown }) => {
+          const leader = stateLeader(run, at);
+          const appends = event('append', (r, e) => laneOf(r, e) === leader);
+          return count(run, appends, at, shown) > 0;
+        },
+      },
+    },
+    {
+      title: 'Another leader',
+      waits: 'the three to elect somebody',
+      when: leads,
+      camera: { beforeMs: 400, afterMs: 60 },
+      text: ({ run, at }) =>
+        `${who(run, at)} leads term ${ownTerm(run, at)}, elected by three who never had the entries of term 2. It appends an entry of its own, at the very index where the others have one of term 2.`,
+      question: {
+        ask: 'Was that right?',
+        choices: [
+          'Yes: nothing that was committed is lost',
+          'No: it should have asked the two for theirs',
+          'No: a term was skipped',
+        ],
+        right: 0,
+      },
+      reveal: done('heal'),
+      answer: ({ run, at }) =>
+        `It was. But before its entry reaches anybody, ${who(run, at)} is cut off, and the others are joined again.`,
+      assert: {
+        says: 'Its entry stands on its own log only.',
+        holds: ({ run, at, shown }) => {
+          const others = event(
+            'append',
+            (r, e) => laneOf(r, e) !== laneOf(run, at) && arg(r, e, 'append', 'term') === ownTerm(run, at),
+          );
+          return count(run, others, at, shown) === 0;
+        },
+      },
+    },
+    {
+      title: 'The old entry goes round',
+      waits: 'one of the first two to lead again',
+      when: leads,
+      camera: { beforeMs: 300, afterMs: 100 },
+      text: ({ run, at }) =>
+        `${who(run, at)} leads term ${ownTerm(run, at)}. It has the entries of term 2 and sends them on. Soon they stand on four of five.`,
+      question: {
+        ask: 'Three members have an entry of term 2. May the leader of a later term take it for committed?',
+        choices: [
+          'Yes: a majority has it',
+          'No: it may still be overwritten by the leader between',
+          'Yes, if nobody objects',
+        ],
+        right: 1,
+      },
+      reveal: onItsLane(event('commit')),
+      answer: ({ run, shown }) =>
+        `This program has a mistake (bug commit-earlier-term): it counts any entry. ${who(run, shown)} commits up to ${arg(run, shown, 'commit', 'index')}, an entry of term 2, and clients are told so.`,
+      assert: {
+        says: 'What it commits first is not of its own term: none of its own is on three members yet.',
+        holds: ({ run, at, shown }) =>
+          arg(run, shown, 'commit', 'index') <= lastIndexOfTerm(run, laneOf(run, shown), 2, shown) &&
+          ownTerm(run, at) > 2,
+      },
+    },
+    {
+      title: 'The leader between is back',
+      waits: 'it to be elected once more',
+      when: leads,
+      camera: { beforeMs: 300, afterMs: 60 },
+      text: ({ run, at }) =>
+        `The first two are cut off once more, and ${who(run, at)} is back. Its last entry is of term 5, the others’ last ones of term 2: it is elected, rightly, and leads term ${ownTerm(run, at)}.`,
+      question: {
+        ask: 'What becomes of the entry that clients were told of?',
+        choices: ['It stays', 'It is overwritten by another one', 'The new leader gets it first'],
+        right: 1,
+      },
+      reveal: event('violation'),
+      answer: ({ run }) => `It is lost. The checker: ${brokenLine(run)}.`,
+      assert: {
+        says: 'The check “leader completeness” found it.',
+        holds: ({ run }) => brokenLine(run) !== '',
+      },
+    },
+    {
+      title: 'The rule that helps',
+      run: 1,
+      waits: 'the same leader, in the run without the mistake',
+      when: leadsAgain,
+      camera: { beforeMs: 300, afterMs: 100 },
+      text: ({ run, at }) =>
+        `The same story with the right rule. ${who(run, at)} leads term ${ownTerm(run, at)} and sends on the entries of term 2.`,
+      question: {
+        ask: 'When does it take them for committed?',
+        choices: [
+          'Never',
+          'With the first entry of its own term that three members have',
+          'After a second round',
+        ],
+        right: 1,
+      },
+      reveal: onItsLane(event('commit')),
+      answer: ({ run, at, shown }) =>
+        `An entry of term ${ownTerm(run, at)} on three members shuts the way back: whoever lacks it can’t be elected any more. With it everything before is committed, at ${arg(run, shown, 'commit', 'index')}. That is why a new leader appends an empty entry first.`,
+      assert: {
+        says: 'What it commits first is of its own term, and every guarantee held.',
+        holds: ({ run, at, shown }) =>
+          arg(run, shown, 'commit', 'index') > lastIndexOfTerm(run, laneOf(run, shown), 2, shown) &&
+          ownTerm(run, at) > 2 &&
+          run.info.verdict.passed,
+      },
+    },
+  ],
+  end: 'A majority of copies is not a commit. Only an entry of the leader’s own term, on a majority, is.',
+};
+
+function stateLeader(run: RunModel, at: number): number {
+  const found = run.members.find(({ id }) => stateOf(run, id, at).role?.role === 3);
+  return found?.id ?? 0;
+}
+
+/** The last index at which a lane has appended an entry of a term. */
+function lastIndexOfTerm(run: RunModel, lane: number, term: number, before: number): number {
+  const appends = event('append', (r, e) => laneOf(r, e) === lane && arg(r, e, 'append', 'term') === term);
+  let last = 0;
+  for (let at = appends(run, -1); at >= 0 && at <= before; at = appends(run, at))
+    last = arg(run, at, 'append', 'firstIndex') + arg(run, at, 'append', 'count') - 1;
+  return last;
+}

@@ -1,0 +1,236 @@
+/** Lessons on who takes part: a member that is far behind, and members that come and go. */
+import type { RunModel } from '../model/run_model.ts';
+import {
+  arg,
+  becomes,
+  between,
+  count,
+  done,
+  event,
+  type Find,
+  laneOf,
+  leaderAt,
+  type Lesson,
+  nameOf,
+  sent,
+  stateOf,
+  thereafter,
+  who,
+} from './lesson.ts';
+
+// --- snapshot install
+
+function away(run: RunModel): number {
+  const action = JSON.parse(run.trace.text(done('cut')(run, -1), 0)) as { readonly from: readonly number[] };
+  return action.from[0] ?? 0;
+}
+
+const leaderSaves: Find = event('snapshotSaved', (run, at) => leaderAt(run, at) === laneOf(run, at));
+
+export const snapshotInstall: Lesson = {
+  id: 'snapshot',
+  title: 'A snapshot is sent',
+  summary: 'What a leader does for a member that needs entries which no longer exist.',
+  runs: [{ name: 'snapshot', scenario: 'lesson-snapshot', seed: '1' }],
+  steps: [
+    {
+      title: 'The log is cut',
+      waits: 'the leader to save a snapshot while a follower is away',
+      when: thereafter(done('cut'), leaderSaves),
+      camera: { beforeMs: 900, afterMs: 100 },
+      text: ({ run, at }) =>
+        `${nameOf(run, away(run))} is cut off. ${who(run, at)} has a snapshot of its whole state now, as it was after entry ${arg(run, at, 'snapshotSaved', 'index')}.`,
+      question: {
+        ask: 'What is a snapshot for?',
+        choices: [
+          'As a backup, for people',
+          'So that the log can be thrown away up to there (but for a few entries)',
+          'To make reads faster',
+        ],
+        right: 1,
+      },
+      reveal: leaderSaves,
+      answer: ({ run, at, shown }) =>
+        `A log that only grows fills every disk. Here a snapshot is taken every 20 entries and 5 are kept behind it (etcd: 100,000 and 5,000). The next one is at ${arg(run, shown, 'snapshotSaved', 'index')}: what came before ${arg(run, at, 'snapshotSaved', 'index')} is gone.`,
+      assert: {
+        says: 'The snapshots are more than 20 entries apart.',
+        holds: ({ run, at, shown }) =>
+          arg(run, shown, 'snapshotSaved', 'index') - arg(run, at, 'snapshotSaved', 'index') > 20,
+      },
+    },
+    {
+      title: 'It is back',
+      waits: 'the cut to heal',
+      when: done('heal'),
+      camera: { beforeMs: 150, afterMs: 20 },
+      text: ({ run, at }) =>
+        `${nameOf(run, away(run))} is back. Its log ends near ${stateOf(run, away(run), at).commit}; the leader is at ${stateOf(run, leaderAt(run, at), at).commit}.`,
+      question: {
+        ask: 'The follower refuses the next append and says where its log ends. What can the leader send?',
+        choices: [
+          'The entries from there on',
+          'Its whole state: it has those entries no more',
+          'Nothing: the member must be replaced',
+        ],
+        right: 1,
+      },
+      reveal: sent('MsgSnap'),
+      answer: ({ run, shown }) =>
+        `${who(run, shown)} sends a snapshot: the state after an entry, instead of the entries before it. The writes of the clients go on meanwhile.`,
+      assert: {
+        says: 'The follower was further behind than what the leader keeps.',
+        holds: ({ run, at, shown }) => {
+          const installed = event('snapshotInstalled')(run, shown);
+          const index = arg(run, installed, 'snapshotInstalled', 'index');
+          return index - stateOf(run, away(run), at).commit > 20;
+        },
+      },
+    },
+    {
+      title: 'It takes the place of everything',
+      waits: 'the snapshot to arrive',
+      when: event('deliver', (run, at) => arg(run, at, 'deliver', 'type') === 7),
+      camera: { beforeMs: 40, afterMs: 15 },
+      text: ({ run, at }) =>
+        `The snapshot has arrived at ${who(run, at)}, which has a database and a log of its own.`,
+      question: {
+        ask: 'What becomes of them?',
+        choices: [
+          'The missing keys are added',
+          'The database is replaced, the log begins anew behind the snapshot',
+          'They are kept beside it',
+        ],
+        right: 1,
+      },
+      reveal: event('snapshotInstalled'),
+      answer: ({ run, at, shown }) =>
+        `${who(run, shown)} was at entry ${stateOf(run, away(run), at).commit} and is at ${arg(run, shown, 'snapshotInstalled', 'index')} now, in one step, with every key as it was then. First the file was made durable, then the log told of it: a crash between the two is repaired at the next start.`,
+      assert: {
+        says: 'It jumped over entries that it never had.',
+        holds: ({ run, at, shown }) =>
+          laneOf(run, shown) === away(run) &&
+          arg(run, shown, 'snapshotInstalled', 'index') > stateOf(run, away(run), at).commit + 1,
+      },
+    },
+    {
+      title: 'Then as usual',
+      waits: 'the next entries for it',
+      when: event('append', (run, at) => laneOf(run, at) === away(run)),
+      camera: { beforeMs: 60, afterMs: 40 },
+      text: 'Meanwhile the leader has gone on writing.',
+      question: {
+        ask: 'How does the member get what came after the snapshot?',
+        choices: ['By another snapshot', 'As appends, from the leader’s log', 'By asking the other follower'],
+        right: 1,
+      },
+      reveal: event('apply', (run, at) => laneOf(run, at) === away(run)),
+      answer: ({ run, shown }) =>
+        `As appends: those entries are still there. ${who(run, shown)} applies entry ${arg(run, shown, 'apply', 'index')} and is a follower like any other.`,
+      assert: {
+        says: 'What it appends comes right behind the snapshot.',
+        holds: ({ run, at }) => {
+          const installed = event('snapshotInstalled')(run, -1);
+          return (
+            arg(run, at, 'append', 'firstIndex') === arg(run, installed, 'snapshotInstalled', 'index') + 1
+          );
+        },
+      },
+    },
+  ],
+  end: 'A snapshot is a log that was cut short: the state instead of the way to it.',
+};
+
+// --- membership change
+
+const asked = (request: string) => done('admin', (action) => action['request'] === request);
+
+function memberOf(run: RunModel, request: string): number {
+  const at = asked(request)(run, -1);
+  return (JSON.parse(run.trace.text(at, 0)) as { readonly member: number }).member;
+}
+
+export const membershipChange: Lesson = {
+  id: 'membership',
+  title: 'The members change',
+  summary:
+    'How a cluster grows and loses a member, its leader even, without a moment in which two majorities could differ.',
+  runs: [{ name: 'membership', scenario: 'lesson-membership', seed: '1' }],
+  steps: [
+    {
+      title: 'A learner joins',
+      waits: 'a machine to be added',
+      when: asked('addLearner'),
+      camera: { beforeMs: 120, afterMs: 40 },
+      text: ({ run }) =>
+        `Three members; n${memberOf(run, 'addLearner')} is to join. It is added as a learner: it gets the log, but has no vote.`,
+      question: {
+        ask: 'Its log is empty. How many must have an entry now for a majority?',
+        choices: ['Two, as before', 'Three of four', 'All'],
+        right: 0,
+      },
+      reveal: event('apply', (run, at) => laneOf(run, at) === memberOf(run, 'addLearner')),
+      answer: ({ run, shown }) =>
+        `Two: learners don’t count. A voter with an empty log would be counted from its first moment, and with one more member down nothing could be committed. ${who(run, shown)} starts, gets everything, and costs nobody anything.`,
+      assert: {
+        says: 'The others went on committing while it caught up.',
+        holds: ({ run, at, shown }) => {
+          const leader = leaderAt(run, at);
+          return stateOf(run, leader, shown).commit > stateOf(run, leader, at).commit;
+        },
+      },
+    },
+    {
+      title: 'It becomes a voter',
+      waits: 'its promotion',
+      when: asked('promoteMember'),
+      camera: { beforeMs: 200, afterMs: 60 },
+      text: ({ run }) => `Now n${memberOf(run, 'promoteMember')} is to be promoted.`,
+      question: {
+        ask: 'When does the leader agree?',
+        choices: [
+          'Always',
+          'When the learner has nearly everything that the leader has',
+          'When all members agree',
+        ],
+        right: 1,
+      },
+      reveal: event('commit', (run, at) => laneOf(run, at) === memberOf(run, 'promoteMember')),
+      answer:
+        'When it has caught up. The change itself is an entry of the log like any other: whoever applies it counts four voters from then on, so a majority is three. One member at a time: then every majority of before shares a member with every majority of after.',
+      assert: {
+        says: 'It knew nearly as much as the leader when it was promoted.',
+        holds: ({ run, at, shown }) =>
+          stateOf(run, leaderAt(run, at), at).commit - stateOf(run, laneOf(run, shown), at).commit < 10,
+      },
+    },
+    {
+      title: 'The leader is removed',
+      waits: 'the leader to be removed',
+      when: asked('removeMember'),
+      camera: { beforeMs: 150, afterMs: 120 },
+      text: ({ run, at }) =>
+        `Somebody asks to remove n${memberOf(run, 'removeMember')}, and that is the leader itself, of term ${stateOf(run, leaderAt(run, at), at).role?.term ?? 0}.`,
+      question: {
+        ask: 'What happens?',
+        choices: [
+          'It is refused: a leader can’t be removed',
+          'The leader commits its own removal, and ends; the others elect another',
+          'The cluster stops for good',
+        ],
+        right: 1,
+      },
+      reveal: becomes('leader'),
+      answer: ({ run, at, shown }) =>
+        `It replicates the entry that removes it, and when that is committed it is no member any more. ${between(run, at, shown)} after the request ${who(run, shown)} leads the three that are left, a machine that was not even there at the beginning.`,
+      assert: {
+        says: 'The one that was removed led until then, and another one leads afterwards; there was one election.',
+        holds: ({ run, at, shown }) =>
+          leaderAt(run, at) === memberOf(run, 'removeMember') &&
+          laneOf(run, shown) !== memberOf(run, 'removeMember') &&
+          count(run, becomes('leader'), at, shown) === 1 &&
+          arg(run, shown, 'role', 'term') > 2,
+      },
+    },
+  ],
+  end: 'A change of the members is an entry of the log. One at a time, and learners first.',
+};

@@ -1,0 +1,251 @@
+/** Lessons on the systems that etcd is compared with: what each gains, and what it pays for that. */
+import type { RunModel } from '../model/run_model.ts';
+import {
+  becomes,
+  between,
+  count,
+  done,
+  event,
+  type Find,
+  itsReturn,
+  begins,
+  laneOf,
+  type Lesson,
+  nameOf,
+  operationOf,
+  thereafter,
+  who,
+} from './lesson.ts';
+
+/** A client's script writes something down: `c1 stored true`. */
+const noted = (words: RegExp): Find => event('note', (run, at) => words.test(noteAt(run, at)));
+const noteAt = (run: RunModel, at: number): string => run.trace.text(at, 0);
+const logged = (words: RegExp): Find => event('log', (run, at) => words.test(run.trace.text(at, 1)));
+const asks = (words: RegExp): Find => begins((operation) => words.test(operation.words));
+
+const sameFault: Lesson = {
+  id: 'redis',
+  title: 'The same cut: etcd and Redis',
+  summary: 'One system makes a client wait, the other tells it something that will not stay true.',
+  runs: [
+    { name: 'with etcd', scenario: 'lesson-cut-etcd', seed: '1' },
+    { name: 'with Redis', scenario: 'lesson-cut-redis', seed: '1' },
+  ],
+  sideBySide: true,
+  steps: [
+    {
+      title: 'Cut off with the leader',
+      waits: 'a client to write',
+      when: noted(/^c1 writes/),
+      camera: { beforeMs: 600, afterMs: 300 },
+      text: 'Above is etcd, below Redis with Sentinel. In both, the machine that leads has just been cut off from the other two, together with the client c1. Now c1 writes x.',
+      question: {
+        ask: 'What does etcd tell c1?',
+        choices: ['Not that x is stored', 'That x is stored'],
+        right: 0,
+      },
+      reveal: noted(/^c1 stored/),
+      answer:
+        'etcd says yes only when a majority has the write on its disks. No majority can be reached from here, so c1 waits in vain.',
+      assert: {
+        says: 'c1 was not told that x is stored.',
+        holds: ({ run, shown }) => noteAt(run, shown) === 'c1 stored false',
+      },
+    },
+    {
+      title: 'The same write',
+      run: 1,
+      waits: 'the same client of Redis',
+      when: noted(/^c1 writes/),
+      camera: { beforeMs: 600, afterMs: 300 },
+      text: 'Redis calls its leader the primary. It answers first, and copies to its replicas afterwards.',
+      question: {
+        ask: 'What does Redis tell c1?',
+        choices: ['Nothing', 'That it can’t reach its replicas', 'That x is stored'],
+        right: 2,
+      },
+      reveal: noted(/^c1 stored/),
+      answer: ({ run, at, shown }) =>
+        `c1 has its answer after ${between(run, at, shown)}. No other machine has heard of x.`,
+      assert: {
+        says: 'c1 was told that x is stored.',
+        holds: ({ run, shown }) => noteAt(run, shown) === 'c1 stored true',
+      },
+    },
+    {
+      title: 'Whole again',
+      run: 1,
+      waits: 'the network to heal',
+      when: done('heal'),
+      camera: { beforeMs: 9000, afterMs: 500 },
+      text: 'Meanwhile the other two have chosen a new primary. Now the cut is mended, and a little later c2 reads x.',
+      question: {
+        ask: 'Does c2 find it?',
+        choices: ['No: the old primary throws it away', 'Yes: the two primaries merge what they have'],
+        right: 0,
+      },
+      reveal: noted(/^c2 found/),
+      answer:
+        'The old primary becomes a replica and takes a whole copy from the new one. x is gone, though c1 was told that it is stored.',
+      assert: {
+        says: 'A whole copy was taken, and c2 did not find x.',
+        holds: ({ run, at, shown }) =>
+          count(run, logged(/whole copy/), at, shown) > 0 && noteAt(run, shown) === 'c2 found false',
+      },
+    },
+  ],
+  end: 'Neither system has x. etcd never said that it had; Redis did. “npx detcd compare failover” counts this for all systems.',
+};
+
+const zookeeper: Lesson = {
+  id: 'zookeeper',
+  title: 'ZooKeeper: a read from the past',
+  summary: 'Why a quick read may be old, and what a client can do about it.',
+  runs: [{ name: 'ZooKeeper', scenario: 'lesson-stale-zookeeper', seed: '1' }],
+  steps: [
+    {
+      title: 'One server is behind',
+      waits: 'a write to be acknowledged',
+      when: noted(/^c1 stored true/),
+      camera: { beforeMs: 100, afterMs: 40 },
+      text: 'A majority has x, and c1 has been told so. But what the leader sends to the server of c2 is held up on its way. Now c2 reads x.',
+      question: {
+        ask: 'What does c2 hear?',
+        choices: ['x is there', 'Nothing, until its server has caught up', 'There is no x'],
+        right: 2,
+      },
+      reveal: noted(/^c2 found/),
+      answer:
+        'A ZooKeeper server answers reads from what it has, and asks nobody. That is allowed: each client sees changes in their order, but not always the newest. etcd would have asked the leader first.',
+      assert: {
+        says: 'c2 asked after c1 had its answer, and did not find x.',
+        holds: ({ run, at, shown }) =>
+          count(run, event('invoke'), at, shown) > 0 && noteAt(run, shown) === 'c2 found false',
+      },
+    },
+    {
+      title: 'Sync, then read',
+      waits: 'c2 to ask for a sync',
+      when: asks(/sync/),
+      camera: { beforeMs: 100, afterMs: 40 },
+      text: 'c2 tries again. This time it first asks its server to catch up with the leader: ZooKeeper calls that sync.',
+      question: {
+        ask: 'And now?',
+        choices: ['It waits, and then finds x', 'It finds x at once', 'There is still no x'],
+        right: 0,
+      },
+      reveal: noted(/^c2 found/),
+      answer: ({ run, at, shown }) =>
+        `The answer takes ${between(run, at, shown)}: until the leader’s messages come through. Then x is there.`,
+      assert: {
+        says: 'c2 found x, after the network had healed.',
+        holds: ({ run, at, shown }) =>
+          count(run, done('heal'), at, shown) === 1 && noteAt(run, shown) === 'c2 found true',
+      },
+    },
+  ],
+  end: 'A read is quick or new. ZooKeeper gives the quick one unless it is asked otherwise, etcd the new one.',
+};
+
+const manyGroups: Lesson = {
+  id: 'multiraft',
+  title: 'Many raft groups: who finishes a commit?',
+  summary: 'How a transaction across ranges is decided when its client has failed.',
+  runs: [{ name: 'many groups', scenario: 'multiraft-coordinators', seed: '1' }],
+  steps: [
+    {
+      title: 'A range is split',
+      waits: 'the order to split',
+      when: asks(/split/),
+      camera: { beforeMs: 60, afterMs: 20 },
+      text: 'As in TiKV and CockroachDB, the keys here are cut into ranges, and each range is a raft group. The first range has grown, and c1, which places ranges, tells it to split.',
+      question: {
+        ask: 'Who leads the new half?',
+        choices: ['It needs no leader', 'c1 does', 'It holds an election of its own'],
+        right: 2,
+      },
+      reveal: thereafter(itsReturn, logged(/^leads the ranges from .*"\w"/)),
+      answer: ({ run, shown }) =>
+        `${who(run, shown)} has won it. From now on the two halves have logs of their own, and can move to different machines. So more machines can take more writes.`,
+      assert: {
+        says: 'Votes were asked for in the new range.',
+        holds: ({ run, at, shown }) => count(run, logged(/MsgVote of "\w"/), at, shown) > 0,
+      },
+    },
+    {
+      title: 'A lock is left behind',
+      waits: 'a client to lose its patience',
+      when: noted(/gave-up-on/),
+      camera: { beforeMs: 450, afterMs: 30 },
+      text: ({ run, at }) =>
+        `A transfer locks two accounts, and commits by one entry at the first of them. ${noteAt(run, at).slice(0, 2)} has met such a lock, and has asked ten times whether that entry is there. It is not.`,
+      question: {
+        ask: 'What may it do?',
+        choices: [
+          'Write “rolled back” in that entry’s place',
+          'Take the lock away and say nothing',
+          'Only wait',
+        ],
+        right: 0,
+      },
+      reveal: thereafter(asks(/end/), itsReturn),
+      answer:
+        'Whichever comes first in that range’s log stays, the commit or the rollback. If the other client wakes up and commits, it is told that it is too late.',
+      assert: {
+        says: 'The transfer was rolled back, and every audit of the run found all the money.',
+        holds: ({ run, shown }) =>
+          /ts"?: ?0\b/.test(operationOf(run, shown)?.result ?? '') && run.info.verdict.passed,
+      },
+    },
+  ],
+  end: 'Many groups write more than one. The price is a transaction of several rounds, where etcd needs one entry: “npx detcd compare capacity”.',
+};
+
+const gossip: Lesson = {
+  id: 'gossip',
+  title: 'Gossip: who is still there?',
+  summary: 'How machines learn of an end without a leader, as in Consul.',
+  runs: [{ name: 'gossip', scenario: 'swim-death', seed: '1' }],
+  steps: [
+    {
+      title: 'No answer',
+      waits: 'a machine to crash',
+      when: event('crash'),
+      camera: { beforeMs: 1500, afterMs: 400 },
+      text: ({ run, at }) =>
+        `Every second each machine pings one other. ${who(run, at)} has just crashed, and will not answer the next ping.`,
+      question: {
+        ask: 'What comes of that?',
+        choices: ['It is dead at once', 'Others ping it, too; then it is suspected', 'The leader decides'],
+        right: 1,
+      },
+      reveal: logged(/is suspect/),
+      answer: ({ run, at, shown }) =>
+        `One lost ping proves little. Only when others get no answer either does ${who(run, shown)} suspect it, ${between(run, at, shown)} after the crash, and tell the rest.`,
+      assert: {
+        says: 'The machine that crashed is the one suspected.',
+        holds: ({ run, at, shown }) =>
+          run.trace.text(shown, 1).startsWith(`${nameOf(run, laneOf(run, at))} is`),
+      },
+    },
+    {
+      title: 'Nobody objects',
+      waits: 'the news to spread',
+      when: logged(/is suspect/),
+      camera: { beforeMs: 800, afterMs: 600 },
+      text: 'A machine that is only slow would hear of the suspicion and answer: “I am alive.” This one can’t.',
+      question: {
+        ask: 'Who declares it dead?',
+        choices: ['Whoever has waited long enough', 'A majority, by a vote'],
+        right: 0,
+      },
+      reveal: logged(/is dead/),
+      answer: ({ run, at, shown }) =>
+        `${who(run, shown)} does, ${between(run, at, shown)} later. Nobody votes, so this works without a majority. For the same reason two halves of a cut network each take the other for dead.`,
+      assert: { says: 'Nobody ever led.', holds: ({ run }) => becomes('leader')(run, -1) < 0 },
+    },
+  ],
+  end: 'With gossip everybody soon knows, and nobody is sure. A lease in etcd gives one truth and needs a majority: “npx detcd compare” shows both.',
+};
+
+export const otherSystems: readonly Lesson[] = [sameFault, zookeeper, manyGroups, gossip];

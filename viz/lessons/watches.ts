@@ -1,0 +1,259 @@
+/** Lessons on watches: one that goes on after a break, and one of the v2 store that can't. */
+import { clientNote } from '../model/notes.ts';
+import type { RunModel } from '../model/run_model.ts';
+import { arg, between, count, done, event, type Find, type Lesson, nsOf, thereafter, who } from './lesson.ts';
+
+// --- watch resume
+
+const hears = (least: number) => event('watched', (run, at) => arg(run, at, 'watched', 'count') >= least);
+const begins = event('watched', (run, at) => arg(run, at, 'watched', 'count') === 0);
+const revision = (run: RunModel, at: number): number => arg(run, at, 'watched', 'revision');
+
+function eventsUpTo(run: RunModel, last: number): number {
+  let sum = 0;
+  for (let at = hears(1)(run, -1); at >= 0 && at <= last; at = hears(1)(run, at))
+    sum += arg(run, at, 'watched', 'count');
+  return sum;
+}
+
+export const watchResume: Lesson = {
+  id: 'watch',
+  title: 'A watch goes on elsewhere',
+  summary: 'How a client hears of every change once and in order, though the member it listened to is gone.',
+  runs: [{ name: 'watch', scenario: 'lesson-watch-resume', seed: '1' }],
+  steps: [
+    {
+      title: 'Every change has a number',
+      waits: 'c2 to hear of changes',
+      when: thereafter(hears(1), hears(1)),
+      camera: { beforeMs: 250, afterMs: 30 },
+      text: ({ run, at }) =>
+        `c1 writes, c2 watches. What c2 has just heard is revision ${revision(run, at)}: every write raises it by one, the same on all members.`,
+      question: {
+        ask: 'What must c2 remember, to be able to go on at another member?',
+        choices: [
+          'All it has heard',
+          'The last revision it has heard',
+          'The member’s name and a position there',
+        ],
+        right: 1,
+      },
+      reveal: hears(1),
+      answer: ({ run, shown }) =>
+        `One number. Now it is ${revision(run, shown)}; a watch that begins at ${revision(run, shown) + 1} has nothing twice and misses nothing.`,
+      assert: {
+        says: 'The next answer continued with the next revision.',
+        holds: ({ run, at, shown }) => revision(run, shown) === revision(run, at) + 1,
+      },
+    },
+    {
+      title: 'Its member is gone',
+      waits: 'the member that it listens to to crash',
+      when: thereafter(event('crash'), thereafter(event('crash'), event('crash'))),
+      camera: { beforeMs: 400, afterMs: 120 },
+      text: ({ run, at }) =>
+        `${who(run, at)} crashes. It was the one that c2 had its stream with; the other two go on, and so does c1.`,
+      question: {
+        ask: 'What does c2 notice first?',
+        choices: ['Silence', 'An event that says so', 'A wrong event'],
+        right: 0,
+      },
+      reveal: begins,
+      answer: ({ run, at, shown }) =>
+        `Nothing comes any more. Then its library has another member: ${between(run, at, shown)} after the crash a new stream is there, from the revision after the last one.`,
+      assert: {
+        says: 'Between the crash and the new stream c2 heard nothing.',
+        holds: ({ run, at, shown }) => count(run, hears(1), at, shown) === 0,
+      },
+    },
+    {
+      title: 'What it missed',
+      waits: 'the cluster to write on',
+      when: event('apply'),
+      camera: { beforeMs: 2300, afterMs: 60 },
+      text: 'Meanwhile c1 has written many times. The new member has never heard of c2.',
+      question: {
+        ask: 'What does c2 get?',
+        choices: [
+          'What happens from now on',
+          'Every change since the revision that it asks for, then what happens from now on',
+          'The present value of every key',
+        ],
+        right: 1,
+      },
+      reveal: hears(2),
+      answer: ({ run, shown }) =>
+        `${arg(run, shown, 'watched', 'count')} changes at once, up to revision ${revision(run, shown)}. Every member has every revision until it is compacted, so it does not matter where one asks. Had somebody compacted them away, c2 would be told so, instead of missing them silently.`,
+      assert: {
+        says: 'All changes that c2 ever heard of, counted, are as many as there were revisions: none missing, none twice.',
+        holds: ({ run, shown }) =>
+          eventsUpTo(run, shown) === revision(run, shown) - 1 && nsOf(run, shown) > 0,
+      },
+    },
+  ],
+  end: 'A position in a history that all members share beats a connection to one of them.',
+};
+
+// --- v2 watch
+
+/** How many events the store keeps for those who watch. */
+const kept = 1000;
+const changes = 1200;
+/** The program that is slow, and one that listens to everything all the time. */
+const slow = 'c6';
+const prompt = 'c4';
+const awayMs = 5000;
+
+interface Told {
+  readonly waitIndex: number;
+  readonly etcdIndex: number;
+  readonly refused: number | null;
+  readonly event: { readonly index: number; readonly node: { readonly key: string } };
+}
+
+/** What a client noted of its v2 watches at an event. */
+function told(run: RunModel, at: number): Told {
+  return clientNote(run.trace.text(at, 0))?.data as Told;
+}
+
+function noted(client: string, topic: string, where: (told: Told) => boolean = () => true): Find {
+  return event('note', (run, at) => {
+    const note = clientNote(run.trace.text(at, 0));
+    return note?.client === client && note.topic === topic && where(note.data as Told);
+  });
+}
+
+const heard = (client: string): Find => noted(client, 'v2-watch-heard');
+const asks = (refused: number | null): Find =>
+  noted(slow, 'v2-watch-asked', (what) => what.refused === refused);
+
+/** The last that the slow one hears before it is away for long. */
+const lastBeforeAbsence: Find = (run, after) => {
+  for (let at = heard(slow)(run, after); at >= 0;) {
+    const next = noted(slow, 'v2-watch-asked')(run, at);
+    if (next >= 0 && nsOf(run, next) - nsOf(run, at) > awayMs * 1e6) return at;
+    at = heard(slow)(run, at);
+  }
+  return -1;
+};
+
+/** Somebody hears of the change that takes the place of the next one that the slow one needs. */
+const overwritten: Find = (run, after) => {
+  const needed = told(run, after).event.index + 1;
+  return noted(prompt, 'v2-watch-heard', (what) => what.event.index >= needed + kept)(run, after);
+};
+
+/** How often the key that the slow one follows was changed while it was away, as far as the prompt one has heard. */
+function missed(run: RunModel, { waitIndex, etcdIndex }: Told): number {
+  let found = 0;
+  for (let at = heard(prompt)(run, -1); at >= 0; at = heard(prompt)(run, at)) {
+    const { index, node } = told(run, at).event;
+    if (node.key === '/d/x' && index >= waitIndex && index <= etcdIndex) found++;
+  }
+  return found;
+}
+
+const hearsV2 = event('watched', (run, at) => arg(run, at, 'watched', 'count') > 0);
+
+function heardUpTo(run: RunModel, last: number): number {
+  let sum = 0;
+  for (let at = hearsV2(run, -1); at >= 0 && at <= last; at = hearsV2(run, at))
+    sum += arg(run, at, 'watched', 'count');
+  return sum;
+}
+
+export const v2Watch: Lesson = {
+  id: 'v2-watch',
+  title: 'A v2 watch loses events, a v3 watch does not',
+  summary: 'Why etcd’s old API could not promise what the new one does.',
+  runs: [
+    { name: 'watches by v2', scenario: 'v2-watches', seed: '3' },
+    { name: 'watches by v3', scenario: 'lesson-v2-watch', seed: '1' },
+  ],
+  steps: [
+    {
+      title: 'A program is busy',
+      waits: 'a program to be away for long',
+      when: lastBeforeAbsence,
+      camera: { beforeMs: 150, afterMs: 150 },
+      text: ({ run, at }) =>
+        `${slow} runs beside a member and follows the key /d/x by etcd’s v2 API: it asks for the next change, hears of it, asks for the one after. Every tick on its lane is one of these. It has just heard of change ${told(run, at).event.index}, and that keeps it busy for eleven seconds. The others go on writing.`,
+      question: {
+        ask: 'How much of the past does a member keep for those who watch by v2?',
+        choices: ['All of it', 'The last 1,000 changes, of all keys together', 'Nothing'],
+        right: 1,
+      },
+      reveal: overwritten,
+      answer: ({ run, at, shown }) =>
+        `A ring of 1,000 changes. ${between(run, at, shown)} later ${prompt}, which listens all the time, hears of change ${told(run, shown).event.index}. It has taken the place of the one that ${slow} needs next, however much disk there is.`,
+      assert: {
+        says: 'More than 1,000 changes lie between the two.',
+        holds: ({ run, at, shown }) => told(run, shown).event.index - told(run, at).event.index > kept,
+      },
+    },
+    {
+      title: 'It is back',
+      waits: 'the program to be back',
+      // What is asked and what is answered is one event.
+      when: (run, after) => asks(401)(run, after) - 1,
+      camera: { beforeMs: 400, afterMs: 60 },
+      text: `${slow} has done its work and asks for the change after the last one that it heard of.`,
+      question: {
+        ask: 'What does it get?',
+        choices: ['All it missed, in order', 'The last 1,000 changes', 'An error'],
+        right: 2,
+      },
+      reveal: asks(401),
+      answer: ({ run, shown }) =>
+        `Error 401: “the event in requested index is outdated and cleared”. It asked for ${told(run, shown).waitIndex}, and the member is at ${told(run, shown).etcdIndex.toLocaleString('en-US')}. It is told, at least.`,
+      assert: {
+        says: 'The member refused with error 401, and what was asked for is more than 1,000 changes old.',
+        holds: ({ run, shown }) => {
+          const { refused, waitIndex, etcdIndex } = told(run, shown);
+          return refused === 401 && etcdIndex - waitIndex >= kept;
+        },
+      },
+    },
+    {
+      title: 'What it never learns',
+      waits: 'the program to give up what it missed',
+      when: noted(slow, 'v2-watch-cleared'),
+      camera: { beforeMs: 100, afterMs: 100 },
+      text: 'It does what etcd’s documentation tells it to: it reads what the key is now, and watches on from the index at which it was refused.',
+      question: {
+        ask: 'Of the changes that it missed, which will it hear of?',
+        choices: ['None: it sees only what is left of them', 'All, a little later', 'Every tenth'],
+        right: 0,
+      },
+      reveal: asks(null),
+      answer: ({ run, at, shown }) =>
+        `Its next watch begins at ${told(run, shown).waitIndex.toLocaleString('en-US')}. While it was away /d/x changed ${missed(run, told(run, at))} times that ${prompt} has heard of. ${slow} will not hear of one.`,
+      assert: {
+        says: 'The new watch begins behind the index at which the old one was refused, and the key had changed in between.',
+        holds: ({ run, at, shown }) =>
+          told(run, shown).waitIndex === told(run, at).etcdIndex + 1 && missed(run, told(run, at)) > 0,
+      },
+    },
+    {
+      title: 'The same by v3',
+      run: 1,
+      waits: 'the network to heal',
+      when: done('heal'),
+      camera: { beforeMs: 300, afterMs: 150 },
+      text: 'Another run, another API. c1 makes 1,200 changes by v3, c2 watches them and was cut off after the first. Now it can reach the members again, and has missed more than 1,000 changes, too.',
+      question: {
+        ask: 'What does c2 get?',
+        choices: ['An error', 'The present values', 'All it missed, in order'],
+        right: 2,
+      },
+      reveal: hearsV2,
+      answer: ({ run, shown }) =>
+        `${arg(run, shown, 'watched', 'count').toLocaleString('en-US')} events, from the revision after the last one that it heard of. A watch of v3 is a read of the history, not a place in a queue; v3 keeps every revision until somebody compacts it.`,
+      assert: {
+        says: 'c2 has heard of 1,200 changes in all: every one, once.',
+        holds: ({ run, shown }) => heardUpTo(run, shown) === changes,
+      },
+    },
+  ],
+  end: 'A bounded buffer of events is lost by the slow. A history with numbers can be read by anybody until it is thrown away on purpose.',
+};

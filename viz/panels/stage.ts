@@ -1,0 +1,256 @@
+/**
+ * The stage: a run as a film, in the place of the lanes. Its time slows down by itself while something happens, and runs on when nothing does.
+ *
+ *     heartbeats ......  a crash   silence ......  votes, there and back   heartbeats ......
+ *     half real time     rests     half real time  a second for each way   half real time
+ *
+ * A live run goes on only as far as the stage needs it. In a lesson the film stops where the question is asked.
+ */
+import { Kind } from '../../sim/trace/kinds.ts';
+import { momentText } from '../../sim/trace/moment_text.ts';
+import { button, h, svg } from '../drawing/dom.ts';
+import { Ring } from '../drawing/ring.ts';
+import type { Session } from '../drawing/session.ts';
+import { palettes, type Theme } from '../drawing/theme.ts';
+import { eventSentence } from '../model/event_words.ts';
+import { Group, messagesTouching, visibleEndNs } from '../model/messages.ts';
+import type { RunModel } from '../model/run_model.ts';
+import { lowerBound } from '../model/trace.ts';
+
+/** Virtual ns in a real ms, while nothing happens. */
+const usualRate = 500_000;
+/** Real ms for one way of a vote, and of any other message. */
+const voteMs = 1000;
+const messageMs = 350;
+/** With more operations a second, entries are no events: the film would never get anywhere. */
+const calmOperationsMax = 6;
+/** How far a live run is ahead, so that it is known when messages arrive. */
+const leadNs = 30_000_000;
+
+/** Where the film is after so much real time. It never passes over the beginning of what it slows down for. */
+export function filmAfter(
+  { messages, flags, operations }: RunModel,
+  atNs: number,
+  elapsedMs: number,
+): number {
+  const { startNs } = operations.columns;
+  const isCalm = lowerBound(startNs, atNs + 1e9) - lowerBound(startNs, atNs - 1e9) <= 2 * calmOperationsMax;
+  let aimNs = atNs + usualRate * elapsedMs;
+  const slowFor = (fromNs: number, forNs: number, realMs: number): void => {
+    if (fromNs + forNs > atNs)
+      aimNs = Math.min(
+        aimNs,
+        Math.max(atNs, fromNs) + (Math.max(forNs, messages.typicalFlightNs) * elapsedMs) / realMs,
+      );
+  };
+  for (const row of messagesTouching(messages, atNs, aimNs, 2000)) {
+    const [group, sentNs] = [messages.groups[row], messages.sentNs[row] as number];
+    if (group === Group.vote || (isCalm && group !== Group.heartbeat && messages.ownTypes?.length === 0))
+      slowFor(sentNs, visibleEndNs(messages, row) - sentNs, group === Group.vote ? voteMs : messageMs);
+  }
+  for (const flag of flags) slowFor(flag.atNs, messages.typicalFlightNs, voteMs);
+  return aimNs;
+}
+
+/** The last fault, candidacy or election until then, in words. */
+function newsAt(model: RunModel, atNs: number): string {
+  const flag = model.flags.findLast((each) => each.atNs <= atNs);
+  const { campaign, leader } = model.rare.get(-1) ?? {};
+  const event = Math.max(
+    ...[campaign, leader].map((index) => index?.refs[lowerBound(index.timesNs, atNs + 1) - 1] ?? -1),
+  );
+  return event > (flag?.event ?? -1) ? eventSentence(model, event) : (flag?.words ?? 'The machines start.');
+}
+
+interface StageHost {
+  /** It takes their place. */
+  readonly lanes: HTMLElement;
+  readonly live: {
+    readonly over: boolean;
+    pause(): void;
+    until(holds: () => boolean, forNs: number): Promise<void>;
+  } | null;
+  readonly actOn: (lane: number, atNs: number) => void;
+}
+
+export class Stage {
+  private readonly session: Session;
+  private readonly theme: Theme;
+  private readonly host: StageHost;
+  private readonly element: HTMLElement;
+  private readonly picture = svg('svg', {
+    role: 'group',
+    'aria-label': 'Machines, messages and logs',
+  }) as SVGSVGElement;
+  private readonly news = h('p', { class: 'ring-news', role: 'status' });
+  private readonly clock = h('b', {});
+  private readonly slider = h('input', {
+    type: 'range',
+    min: 0,
+    step: 1,
+    'aria-label': 'Time, in milliseconds',
+  });
+  private readonly speed = h(
+    'select',
+    { 'aria-label': 'Speed' },
+    ...[0.25, 1, 4].map((value) => h('option', { value, selected: value === 1 }, `${value} \u00d7`)),
+  );
+  private readonly go = h('button', {
+    type: 'button',
+    class: 'plain ring-go',
+    onclick: () => this.play(!this.isPlaying),
+  });
+  private atNs = 0;
+  private isPlaying = false;
+  private isFetching = false;
+  private frame = 0;
+
+  constructor(session: Session, theme: Theme, host: StageHost) {
+    this.session = session;
+    this.theme = theme;
+    this.host = host;
+    const [back, forth] = [
+      button('\u2039', 'Event before', () => this.step(-1)),
+      button('\u203a', 'Next event', () => this.step(1)),
+    ];
+    const bar = h(
+      'div',
+      { class: 'ring-bar' },
+      back,
+      this.go,
+      forth,
+      this.slider,
+      this.clock,
+      this.speed,
+      button('Lanes', 'Lanes again (S)', () => this.toggle()),
+    );
+    this.element = h(
+      'section',
+      { class: 'ring-view', tabindex: -1, 'aria-label': 'The stage' },
+      this.news,
+      this.picture,
+      bar,
+    );
+    this.slider.addEventListener('input', () => this.restAt(this.slider.valueAsNumber * 1e6));
+    this.picture.addEventListener('click', ({ target }) => this.actOn(target));
+    this.element.addEventListener('keydown', (event) => this.onKey(event));
+    session.onChange((change) => change === 'selection' && this.element.isConnected && this.follow());
+    theme.onChange(() => this.draw());
+    new ResizeObserver(() => this.draw()).observe(this.picture);
+  }
+
+  toggle(): void {
+    const { element, host, session } = this;
+    if (element.isConnected) {
+      element.remove();
+      if (document.activeElement === document.body) host.lanes.querySelector<HTMLElement>('.stage')?.focus();
+      if (!this.isInLesson)
+        session.reveal(Math.max(0, lowerBound(session.model.trace.timesNs, this.atNs) - 1));
+      return;
+    }
+    host.lanes.after(element);
+    host.live?.pause();
+    this.atNs = host.live === null ? session.window.startNs : session.model.durationNs;
+    if (!this.isInLesson) element.focus();
+    this.follow();
+  }
+
+  private get isInLesson(): boolean {
+    return this.host.lanes.closest('.in-lesson:not(.lesson-over)') !== null;
+  }
+
+  private get endNs(): number {
+    const { model, selected, window } = this.session;
+    if (!this.isInLesson) return model.durationNs;
+    // What a message brings about has the time of its arrival, and is mostly what is asked.
+    return (
+      (model.trace.timesNs[selected] ?? window.startNs) - Number(model.trace.kinds[selected] === Kind.deliver)
+    );
+  }
+
+  /** To the selected event: in a lesson by playing what leads to it. */
+  private follow(): void {
+    const { model, selected, window } = this.session;
+    const isStill = matchMedia('(prefers-reduced-motion: reduce)').matches;
+    if (isStill || (selected >= 0 && !this.isInLesson))
+      return this.restAt(model.trace.timesNs[selected] ?? this.atNs);
+    if (this.atNs < window.startNs || this.atNs > this.endNs) this.atNs = window.startNs;
+    this.play(true);
+  }
+
+  private restAt(atNs: number): void {
+    this.atNs = Math.min(atNs, this.endNs);
+    this.play(false);
+  }
+
+  private step(direction: 1 | -1): void {
+    const { timesNs } = this.session.model.trace;
+    this.restAt(
+      timesNs[direction > 0 ? lowerBound(timesNs, this.atNs + 1) : lowerBound(timesNs, this.atNs) - 1] ??
+        this.atNs,
+    );
+  }
+
+  private play(isPlaying: boolean): void {
+    this.isPlaying = isPlaying;
+    this.go.textContent = isPlaying ? 'Pause' : 'Play';
+    cancelAnimationFrame(this.frame);
+    if (isPlaying && this.host.live === null && this.atNs >= this.endNs)
+      this.atNs = this.session.window.startNs;
+    this.turn(performance.now());
+  }
+
+  private turn(lastMs: number): void {
+    this.draw();
+    if (!this.isPlaying || !this.element.isConnected) return;
+    this.frame = requestAnimationFrame((nowMs) => {
+      const { live } = this.host;
+      const elapsedMs = Math.max(0, Math.min(100, nowMs - lastMs)) * Number(this.speed.value);
+      this.atNs = Math.min(this.endNs, filmAfter(this.session.model, this.atNs, elapsedMs));
+      if (live?.over !== false && this.atNs >= this.endNs) return this.play(false);
+      if (live !== null && !this.isFetching && this.endNs - this.atNs < leadNs) {
+        this.isFetching = true;
+        void live.until(() => false, leadNs).finally(() => (this.isFetching = false));
+      }
+      this.turn(nowMs);
+    });
+  }
+
+  private draw(): void {
+    const {
+      picture,
+      atNs,
+      session: { model },
+    } = this;
+    if (!picture.isConnected) return;
+    new Ring(
+      picture,
+      model,
+      palettes[this.theme.name],
+      atNs,
+      picture.clientHeight > picture.clientWidth,
+    ).draw();
+    const news = newsAt(model, atNs);
+    if (this.news.textContent !== news) this.news.textContent = news;
+    this.clock.textContent = momentText(Math.round(atNs / 1e6) * 1e6);
+    Object.assign(this.slider, { max: Math.ceil(this.endNs / 1e6), value: Math.round(atNs / 1e6) });
+  }
+
+  /** False if that is no machine. */
+  private actOn(target: EventTarget | null): boolean {
+    const lane = target instanceof SVGElement ? target.dataset['lane'] : undefined;
+    if (lane !== undefined)
+      this.host.actOn(Number(lane), this.host.live === null ? Math.round(this.atNs) : this.endNs);
+    return lane !== undefined;
+  }
+
+  private onKey(event: KeyboardEvent): void {
+    const { key, target } = event;
+    if (target !== this.element && !(target instanceof SVGElement)) return;
+    if (key === 'ArrowLeft' || key === 'ArrowRight') this.step(key === 'ArrowLeft' ? -1 : 1);
+    else if (key !== ' ' && key !== 'Enter') return;
+    else if (!this.actOn(target)) this.play(!this.isPlaying);
+    event.preventDefault();
+    event.stopPropagation();
+  }
+}
