@@ -98,13 +98,14 @@ describe.runIf(hasEtcd)('etcdctl sees no difference', () => {
   }
 
   it('watches', async () => {
-    const told = await both((side) => {
+    const told = await both(async (side) => {
       const at = `--endpoints=${side.url}`;
+      // A watch says nothing when it begins, so it begins in the past: its first event shows that it is there.
+      const { header } = JSON.parse((await runEtcdctl([at, 'put', 'w/1', 'a', '-w', 'json'])).out);
       return runMeanwhile(
-        [at, 'watch', '--prefix', 'w/', '--prev-kv', '-w', 'fields'],
-        null,
+        [at, 'watch', '--prefix', 'w/', '--prev-kv', `--rev=${header.revision}`, '-w', 'fields'],
+        'PUT',
         async () => {
-          await runEtcdctl([at, 'put', 'w/1', 'a']);
           await runEtcdctl([at, 'put', 'w/1', 'b']);
           await runEtcdctl([at, 'del', 'w/', '--prefix']);
         },
@@ -112,14 +113,11 @@ describe.runIf(hasEtcd)('etcdctl sees no difference', () => {
       );
     });
     expect(told[1]).toBe(told[0]);
-    const compacted = await both((side) =>
-      runMeanwhile(
-        [`--endpoints=${side.url}`, 'watch', 'foo', '--rev=2'],
-        'compacted',
-        async () => undefined,
-        'compacted',
-      ),
+    // This one ends by itself.
+    const compacted = await both(async (side) =>
+      shown(await runEtcdctl([`--endpoints=${side.url}`, 'watch', 'foo', '--rev=2']), side),
     );
+    expect(compacted[0]).toContain('compacted');
     expect(compacted[1]).toBe(compacted[0]);
   });
 

@@ -48,7 +48,7 @@ export async function runMeanwhile(
       await new Promise((resolve) => setTimeout(resolve, 10));
     }
   };
-  const ended = new Promise((resolve) => child.once('exit', resolve));
+  const ended = new Promise((resolve) => child.once('close', resolve));
   child.stdout.on('data', (text: Buffer) => void (out += text.toString()));
   child.stderr.on('data', (text: Buffer) => void (out += text.toString()));
   try {
@@ -56,6 +56,11 @@ export async function runMeanwhile(
     else await printed(begun);
     await during();
     await printed(until);
+    // What is printed of one answer is many writes: an interrupt would cut them anywhere.
+    for (let length = -1; length < out.length;) {
+      length = out.length;
+      await new Promise((resolve) => setTimeout(resolve, 200));
+    }
   } finally {
     child.kill('SIGINT');
     await ended;
