@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { Session } from '../../viz/drawing/session.ts';
-import { liveNews } from '../../viz/live/live_bar.ts';
+import { liveNews } from '../../viz/live/run_controls.ts';
 import { GrowingTrace } from '../../viz/live/live_run.ts';
-import { nextNs, pauseAfter } from '../../viz/live/pace.ts';
+import { nextNs, pauseAfter } from '../../viz/live/live_run.ts';
 import type { LiveState } from '../../viz/model/worker_protocol.ts';
 import { LiveSession } from '../../viz/worker/live_session.ts';
 import { columnsOf, modelOfColumns, type RunModel } from './page_model.ts';

@@ -3,11 +3,14 @@
  * it happens now; any other run is left as it is, and goes on otherwise as a fork. Who only looks at a run needs nothing of this, so the page
  * fetches it late (page/run_page.ts).
  */
+import { durationText } from '../../sim/faults/fault.ts';
 import { interventionWords } from '../../sim/faults/intervention.ts';
 import { momentText } from '../../sim/trace/moment_text.ts';
 import { download, h } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import type { Timeline } from '../drawing/timeline.ts';
+import { leaderOf } from '../model/members.ts';
+import type { RunModel } from '../model/run_model.ts';
 import { reasonOf } from '../model/text.ts';
 import type { CompareControl } from '../panels/compare.ts';
 import { ActMenu, laneTarget, placeAt, placeOfEvent } from './act_menu.ts';
@@ -22,9 +25,10 @@ import {
 } from './acts.ts';
 import { answerList, ClientCalls } from './client_calls.ts';
 import type { ForkDialog, ForksDialog, SavedForm } from './fork_dialogs.ts';
-import { liveBar, liveNews, toggle } from './live_bar.ts';
+import { type LiveRun, speeds, speedText } from './live_run.ts';
 import type { SavedText } from './story_file.ts';
 import { hasNearest, type Workshop } from './workshop.ts';
+import '../style/live.css';
 
 /** The page of one run, as far as changing the run needs it. */
 export interface ControlledRun {
@@ -398,4 +402,84 @@ class WorkStatus {
     this.complaint.textContent = words;
     this.complaint.hidden = words === '';
   }
+}
+
+// --- the bar of a live run
+
+interface LiveBarActions {
+  /** Something to do to the cluster, from the list. */
+  readonly act: () => void;
+  /** Something to ask a client for, in a form. */
+  readonly ask: () => void;
+  /** Ends the live run: judged, and shown like every other. */
+  readonly finish: () => void;
+}
+
+/** Lets a live run go, rest and step; says how far it is and whether something broke. */
+function liveBar(live: LiveRun, actions: LiveBarActions): HTMLElement {
+  const go = h('button', { type: 'button', class: 'live-go' });
+  const now = h('b', { class: 'live-now' });
+  const words = h('span', { class: 'live-words', role: 'status' });
+  const select = h(
+    'select',
+    { 'aria-label': 'Speed' },
+    ...speeds.map((speed) => h('option', { value: speed }, speedText(speed))),
+  );
+  select.value = String(live.speed);
+  select.addEventListener('change', () => live.setSpeed(Number(select.value)));
+  go.addEventListener('click', () => toggle(live));
+  const step = button('Step', 'Go on until something happens (Y)', () => void live.step());
+  const act = button('Do something \u2026', 'Crash, cut, slow down \u2026 (A)', actions.act);
+  const ask = button('Put, get \u2026', 'Ask a client: put, get, watch, a lease (P)', actions.ask);
+  const finish = button('Finish and judge', 'End the run here and check every promise', actions.finish);
+  const render = (): void => {
+    go.textContent = live.going ? 'Pause' : 'Go on';
+    go.disabled = live.over;
+    step.disabled = live.going || live.over;
+    act.disabled = live.over;
+    ask.disabled = live.over;
+    now.textContent = durationText(live.nowNs);
+    words.textContent = stateWords(live);
+  };
+  live.onChange(render);
+  render();
+  return h(
+    'section',
+    { class: 'live-bar', 'aria-label': 'Live run' },
+    h('span', { class: 'live-mark' }, 'live'),
+    go,
+    step,
+    select,
+    now,
+    words,
+    ask,
+    act,
+    finish,
+  );
+}
+
+function toggle(live: LiveRun): void {
+  if (live.going) live.pause();
+  else live.go();
+}
+
+function stateWords({ mistake, over, model }: LiveRun): string {
+  if (mistake !== '') return mistake;
+  const [broken] = model.info.verdict.violations;
+  if (broken !== undefined) return `${broken.check} broke: ${broken.sentence}`;
+  return over ? 'the time is up: finish it to have it judged' : '';
+}
+
+function button(text: string, label: string, act: () => void): HTMLButtonElement {
+  return h('button', { type: 'button', class: 'plain', title: label, onclick: act }, text);
+}
+
+/** What somebody who does not see the lanes should hear of a live run that has gone on; '' for nothing. */
+export function liveNews(before: RunModel, after: RunModel): string {
+  const [broken] = after.info.verdict.violations.slice(before.info.verdict.violations.length);
+  if (broken !== undefined) return `${broken.check} broke: ${broken.sentence}`;
+  const [old, now] = [leaderOf(before), leaderOf(after)];
+  if (now === null) return old === null ? '' : 'Nobody leads';
+  if (now.member === old?.member && now.term === old.term) return '';
+  return `n${now.member} leads in term ${now.term}`;
 }

@@ -12,6 +12,7 @@ import { dashboardPage, type Report, reportOfAddress, reportOfFiles } from './da
 import { attachStory, fetchGallery, galleryPage } from './gallery.ts';
 import { logo } from './header.ts';
 import '../style/lesson.css';
+import '../style/pages.css';
 
 export interface PlacesHost {
   /** Shows a page that is no run. */

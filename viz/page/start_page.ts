@@ -3,6 +3,8 @@ import { h, replaceChildren, svg } from '../drawing/dom.ts';
 import { busyCluster } from '../live/live_start.ts';
 import type { CatalogueEntry } from '../model/worker_protocol.ts';
 import { logo } from './header.ts';
+import '../style/live.css';
+import '../style/pages.css';
 
 /** A file that could not be shown, and why. */
 export interface Mistake {

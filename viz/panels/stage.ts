@@ -16,6 +16,7 @@ import { eventSentence } from '../model/event_words.ts';
 import { Group, messagesTouching, visibleEndNs } from '../model/messages.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { lowerBound } from '../model/trace.ts';
+import '../style/stage.css';
 
 /** Virtual ns in a real ms, while nothing happens. */
 const usualRate = 500_000;
