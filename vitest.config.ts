@@ -5,10 +5,11 @@ import './test/etcd_process.ts';
 export default defineConfig({
   test: {
     include: ['test/**/*.test.ts'],
-    // `.ci/run` has these as steps of their own: test:browser, test:long, test:oracle.
+    // `.ci/run` has these as steps of their own: test:browser, test:long, test:oracle, test:package.
     exclude: [
       'test/browser/**',
       'test/long/**',
+      'test/package/**',
       'test/**/*.long.test.ts',
       'test/**/*.oracle.test.ts',
       'node_modules/**',

@@ -1,4 +1,4 @@
-/** What the author of a scenario needs: `import type { Scenario } from 'detcd/scenario'`. */
+/** What the author of a scenario needs, as `detcd/scenario`: its types, workloads, byte strings, and the recipes of docs/RECIPES.md. */
 export type {
   CallResult,
   MemberSettings,
@@ -42,3 +42,24 @@ export { type WatchReaderOptions, watchReaders } from './workloads/watch_readers
 export { type CompactorOptions, compactor } from './workloads/watch_readers.ts';
 export { judgeUndisturbed, undisturbed } from './workloads/undisturbed.ts';
 export { type Role, roles } from './workloads/traffic.ts';
+export { bytes, endOfKeys, prefixEnd, prefixRange, text } from '../core/client/keys.ts';
+export type { ByteString } from '../core/base/bytes.ts';
+export type { EtcdClient, Outcome, Task } from '../core/client/api.ts';
+export type { Attempt } from '../core/client/recipes/attempt.ts';
+export { Barrier, DoubleBarrier } from '../core/client/recipes/barrier.ts';
+export { Election, LeaderObserver } from '../core/client/recipes/election.ts';
+export {
+  ConfigFollower,
+  Follower,
+  publish,
+  register,
+  SelfMetadata,
+  ServiceView,
+  unregister,
+} from '../core/client/recipes/follow.ts';
+export { FencedRegister, Mutex, ownedBy, type Ownership } from '../core/client/recipes/lock.ts';
+export { Mirror } from '../core/client/recipes/mirror.ts';
+export { withNamespace } from '../core/client/recipes/namespace.ts';
+export { PriorityQueue, Queue } from '../core/client/recipes/queue.ts';
+export { openSession, Session } from '../core/client/recipes/session.ts';
+export { type Isolation, transact, type Transaction } from '../core/client/recipes/stm.ts';

@@ -19,7 +19,8 @@ const program = {
   scenario: at('scenarios/api.ts'),
   system: at('sim/system/api.ts'),
   checkers: at('sim/checkers/api.ts'),
-  vitest: at('scenarios/cli/sim_test.ts'),
+  vitest: at('scenarios/cli/vitest.ts'),
+  library: at('scenarios/cli/library.ts'),
 };
 
 /** What `detcd list` shows, worked out from the compiled stories: the list alone loads in a tenth of their time. */
@@ -32,12 +33,42 @@ const listedScenarios = {
   },
 };
 
+/**
+ * Simulated members answer gRPC as real ones do, so everybody needs these. Installed, they and what they bring take 13 MB; what runs of them
+ * takes one.
+ */
+const bundled = [
+  '@grpc/grpc-js',
+  '@js-sdsl/ordered-map',
+  'prom-client',
+  '@opentelemetry/api',
+  'tdigest',
+  'bintrees',
+  'bcryptjs',
+  'seedrandom',
+  'sorted-btree',
+];
+
+/** They require Node's modules. The part that lets them is shared with what browsers load (`detcd/checkers`), so it must not import one. */
+const requireOnlyInNode = {
+  name: 'require-only-in-node',
+  renderChunk: (code, { name }) =>
+    name === 'rolldown-runtime'
+      ? code.replace(
+          'import { createRequire } from "node:module";',
+          'const createRequire = (url) => globalThis.process?.getBuiltinModule?.("node:module").createRequire(url);',
+        )
+      : null,
+};
+
 export default defineConfig(({ mode }) => ({
   root,
   publicDir: false,
-  plugins: [listedScenarios],
+  plugins: [listedScenarios, requireOnlyInNode],
+  ssr: { noExternal: bundled },
   build: {
     ssr: true,
+    license: { fileName: 'LICENSES.md' },
     outDir: at(mode === 'bench' ? 'dist/bench' : 'dist/program'),
     emptyOutDir: true,
     target: 'node20',
@@ -53,6 +84,7 @@ export default defineConfig(({ mode }) => ({
         // Names in a stack trace are those of the sources.
         minifyInternalExports: false,
         minify: false,
+        comments: { legal: true, jsdoc: false },
         codeSplitting: {
           groups: [
             // All that `detcd --help` and `detcd list` need of them.

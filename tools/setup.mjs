@@ -26,19 +26,19 @@ export function run(command, args, { okCodes = [0], ...options } = {}) {
   if (!okCodes.includes(result.status)) process.exit(result.status ?? 1);
 }
 
-function npm(args) {
+function npm(args, cwd) {
   // npm sets npm_execpath for the scripts it runs; without it, npm is looked up on the PATH.
   const script = process.env.npm_execpath;
-  if (script?.endsWith('.js')) run(process.execPath, [script, ...args]);
-  else run('npm', args, { shell: process.platform === 'win32' });
+  if (script?.endsWith('npm-cli.js')) run(process.execPath, [script, ...args], { cwd });
+  else run('npm', args, { cwd, shell: process.platform === 'win32' });
 }
 
-export function install() {
-  const wanted = join(root, 'package-lock.json');
-  const installed = join(root, 'node_modules', '.package-lock.json');
+export function install(folder = root) {
+  const wanted = join(folder, 'package-lock.json');
+  const installed = join(folder, 'node_modules', '.package-lock.json');
   if (existsSync(installed) && statSync(installed).mtimeMs >= statSync(wanted).mtimeMs) return;
   process.stderr.write('installing dependencies (npm ci) ...\n');
-  npm(['ci', '--no-audit', '--no-fund', '--loglevel=error']);
+  npm(['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'], folder);
 }
 
 export const bin = (name) =>
@@ -58,7 +58,25 @@ export function compile(projects = []) {
 export function bundle() {
   const shared = ['core', 'sim', 'scenarios', 'package-lock.json'];
   bundleTo('program', 'tools/program.vite.config.mjs', shared);
+  copyTypes();
   bundleTo('viz', 'viz/vite.config.ts', ['viz', ...shared]);
+}
+
+/** The declarations that the package's exports lead to, and no others: all of them would be a quarter of its size. */
+function copyTypes() {
+  const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+  const paths = new Set(
+    Object.values(exports).flatMap(({ types }) => types?.replace('./dist/types/', '') ?? []),
+  );
+  for (const path of paths) {
+    const text = readFileSync(join(root, 'dist', path), 'utf8');
+    for (const [, target] of text.matchAll(/(?:from |import\()['"](\.[^'"]+)\.ts['"]/g))
+      paths.add(join(dirname(path), `${target}.d.ts`));
+    const copy = join(root, 'dist/types', path);
+    if (existsSync(copy) && readFileSync(copy, 'utf8') === text) continue;
+    mkdirSync(dirname(copy), { recursive: true });
+    writeFileSync(copy, text);
+  }
 }
 
 export function build(config, more = []) {

@@ -16,6 +16,7 @@ export default defineConfig({
     modulePreload: { polyfill: false },
     // A source map would be most of what is published.
     sourcemap: false,
+    license: { fileName: 'LICENSES.md' },
     // The standalone page is a build within the build, which takes as long.
     rolldownOptions: {
       checks: { pluginTimings: false },

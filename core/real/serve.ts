@@ -144,7 +144,7 @@ export async function serve(config: ServeConfig, options: ServeOptions): Promise
     });
     monitor = new LeaderMonitor(host.member, member.electionTicks * member.heartbeatIntervalMs);
     const credentials = new Credentials(clientTls.clientCertAuth ? names : null);
-    face = clientFace(config, { host, metrics, credentials, monitor, tls });
+    face = await clientFace(config, { host, metrics, credentials, monitor, tls });
     await face.listen(listenClientUrls, listenMetricsUrls);
     log.line('info', `etcdserver: name = ${config.name}`);
     log.line('info', `etcdserver: data dir = ${dataDirectory}`);
@@ -179,7 +179,7 @@ function makeDataDirectory(path: string): void {
   }
 }
 
-function clientFace(
+async function clientFace(
   config: ServeConfig,
   parts: {
     readonly host: MemberHost;
@@ -188,12 +188,12 @@ function clientFace(
     readonly monitor: LeaderMonitor;
     readonly tls: TlsOptions | null;
   },
-): ClientFace {
+): Promise<ClientFace> {
   const { host, metrics, credentials, monitor, tls } = parts;
   const grpc: Server = newGrpcServer(config.streamsMax);
   const methods = [...memberMethods(host, credentials, monitor), ...lockMethods(host, credentials)];
   addMethods(grpc, methods, metrics);
-  addInformation(grpc, methods, host.log);
+  await addInformation(grpc, methods, host.log);
   const http = new HttpFace({
     host,
     origins: new Origins(config.cors, config.hostWhitelist),

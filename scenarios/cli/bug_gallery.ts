@@ -73,9 +73,11 @@ with the fewest interventions; a hunt tells how many runs chance needs without i
 records and scripts (\`scenarios/bugs/\`) and the last hunt: \`DETCD_UPDATE=1 npx vitest run test/bugs/document.test.ts\`.
 Versions are those that changelogs and reports name; where these are silent they are approximate.
 
-    npx detcd bugs                       # the list
-    npx detcd bugs run ID                # shows one: what was promised, what happened, its timeline
-    npx detcd bugs hunt ID --seeds 200   # how many runs does chance need?
+\`\`\`sh
+npx detcd bugs                       # the list
+npx detcd bugs run W2                # shows one: what was promised, what happened, its timeline
+npx detcd bugs hunt B2 --seeds 200   # how many runs does chance need?
+\`\`\`
 
 ${galleryTotals(exhibits)}${when}`;
 }
@@ -109,7 +111,7 @@ ${bug.cause}
 
 ${script.schedule.map((sentence, index) => `${index + 1}. ${sentence}`).join('\n')}
 
-    npx detcd bugs run ${bug.id}    # ${name}, seed ${script.seed}: ${members === 1 ? 'one member' : `${members} members`}, ${durationText(durationMs)}`;
+\`npx detcd bugs run ${bug.id}\`: ${name}, seed ${script.seed}: ${members === 1 ? 'one member' : `${members} members`}, ${durationText(durationMs)}`;
 }
 
 function notPlanted(): string {

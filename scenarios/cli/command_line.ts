@@ -28,6 +28,11 @@ export const commands: readonly CommandEntry[] = [
     load: async () => (await import('./run.ts')).run,
   },
   {
+    name: 'view',
+    summary: 'open the page: lessons, a live cluster, a trace, or a system of your own',
+    load: async () => (await import('./view.ts')).view,
+  },
+  {
     name: 'replay',
     summary: 'run a trace file again and compare',
     load: async () => (await import('./replay.ts')).replay,

@@ -8,6 +8,7 @@
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type PgBoss from 'pg-boss';
+import { ifInstalled } from '../../core/real/config/package_root.ts';
 import { DataLock } from '../../core/real/host/data_lock.ts';
 import { failureReason, UsageError } from './mistakes.ts';
 
@@ -46,14 +47,11 @@ export class DatabaseError extends UsageError {}
 
 /** A package that only those have who run a fleet. */
 export async function optional<Module>(loading: Promise<Module>): Promise<Module> {
-  try {
-    return await loading;
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ERR_MODULE_NOT_FOUND') throw error;
-    throw new UsageError(
-      'detcd fleet needs more packages: npm install pg pg-boss@10 tar, and @electric-sql/pglite to do without a server.',
-    );
-  }
+  const module = await ifInstalled(loading);
+  if (module !== null) return module;
+  throw new UsageError(
+    'detcd fleet needs more packages: npm install pg pg-boss@10 tar, and @electric-sql/pglite to do without a server.',
+  );
 }
 
 type Query = (text: string, values: unknown[]) => Promise<{ readonly rows?: unknown[] }>;

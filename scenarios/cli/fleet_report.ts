@@ -3,17 +3,17 @@
  * for each failure. The database is asked only in transactions that are read only.
  */
 import { once } from 'node:events';
-import { cp, mkdir, readFile, writeFile } from 'node:fs/promises';
+import { cp, mkdir, writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:http';
-import { extname, join } from 'node:path';
+import { join } from 'node:path';
 import { shellWord } from '../../core/real/host/printing.ts';
 import type { CampaignRow, FleetFailure, FleetReport } from '../../sim/trace/fleet_report.ts';
 import { inSeconds } from '../../sim/trace/moment_text.ts';
-import { ownFolder } from './fleet_builds.ts';
 import type { Database, Sql } from './fleet_database.ts';
 import { countJobs } from './fleet_queue.ts';
 import { grouped, plural } from './format.ts';
 import { failureReason, UsageError } from './mistakes.ts';
+import { headersOf, pageFile, pageFolder } from './view.ts';
 
 const shown = { campaigns: 50, failures: 200, batches: 2000, shrunkLines: 12 };
 
@@ -99,13 +99,12 @@ async function traceOf(db: Database, id: number): Promise<Uint8Array | null> {
   return row?.trace ?? null;
 }
 
-const page = join(ownFolder, 'dist/viz');
 export const dashboardPath = 'index.html#fleet=fleet.json';
 
 export async function writeReport(db: Database, report: FleetReport, folder: string): Promise<void> {
   try {
     await mkdir(join(folder, 'failures'), { recursive: true });
-    await cp(page, folder, { recursive: true });
+    await cp(pageFolder, folder, { recursive: true });
     await writeFile(join(folder, 'fleet.json'), JSON.stringify(report));
     for (const { id, trace } of report.failures)
       if (trace !== null) await writeFile(join(folder, trace), (await traceOf(db, id)) ?? '');
@@ -113,13 +112,6 @@ export async function writeReport(db: Database, report: FleetReport, folder: str
     throw new UsageError(`--out ${folder}: ${failureReason(error)}`);
   }
 }
-
-const types: Readonly<Record<string, string>> = {
-  '.html': 'text/html',
-  '.js': 'text/javascript',
-  '.css': 'text/css',
-  '.json': 'application/json',
-};
 
 /** `address`: `PORT`, for this machine alone, or `HOST:PORT`. */
 export async function serveReport(db: Database, address: string): Promise<Server> {
@@ -135,19 +127,15 @@ export async function serveReport(db: Database, address: string): Promise<Server
         .finally(() => (asking = null)));
     const [, id] = /^\/failures\/(\d{1,9})\.detcd$/.exec(path) ?? [];
     if (id !== undefined) return traceOf(db, Number(id));
-    return /^\/(?:assets\/)?[\w-]+\.\w+$/.test(path) ? readFile(join(page, path)).catch(() => null) : null;
+    return pageFile(path);
   };
   const server = createServer(({ method, url = '' }, response) => {
     const [path = ''] = url.split('?');
     if (method !== 'GET' && method !== 'HEAD')
       return void response.writeHead(405, { allow: 'GET, HEAD' }).end();
     if (path === '/') return void response.writeHead(302, { location: dashboardPath }).end();
-    const headers = {
-      'content-type': types[extname(path)] ?? 'application/octet-stream',
-      'x-content-type-options': 'nosniff',
-    };
     bodyOf(path).then(
-      (body) => response.writeHead(body === null ? 404 : 200, headers).end(body),
+      (body) => response.writeHead(body === null ? 404 : 200, headersOf(path)).end(body),
       () => response.writeHead(503).end('the database is away'),
     );
   });

@@ -66,7 +66,7 @@ export function readRunFile(path: string): RunFile {
 }
 
 /** Of a folder that a run was written to: its trace. */
-function traceAt(path: string): string {
+export function traceAt(path: string): string {
   if (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return path;
   const inside = join(path, traceFileName);
   if (existsSync(inside)) return inside;

@@ -7,15 +7,17 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { url as inspectorUrl } from 'node:inspector';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
-import { basename, dirname, extname, join, resolve } from 'node:path';
+import { basename, dirname, extname, isAbsolute, join, relative, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { inspect, types } from 'node:util';
 import { isMainThread } from 'node:worker_threads';
 import { crc32c } from '../../core/base/bytes.ts';
-import { startThread } from '../../core/real/config/package_root.ts';
+import { packageRoot, startThread } from '../../core/real/config/package_root.ts';
 import type { Scenario } from '../../sim/etcd/scenario.ts';
 import { rolldownFor } from '../../sim/programs/bundler.ts';
 import { hosted } from '../../sim/programs/host.ts';
 import { isPrograms } from '../../sim/programs/scenario.ts';
-import { checkScenario } from '../../sim/run/scenario.ts';
+import { checkScenario, type Observed, type ScenarioCheck } from '../../sim/run/scenario.ts';
 import { inputs } from '../../sim/system/machine.ts';
 import { ownFrames, placeIn } from '../../sim/system/world.ts';
 import type { ScenarioSource } from '../../sim/trace/run_info.ts';
@@ -71,7 +73,11 @@ export function scenarioIn(path: string, module: string): Scenario {
   const exported = defaultExport(path, module);
   if (isPrograms(exported)) return hosted(exported, path);
   const fault = checkScenario(exported);
-  if (fault !== null) throw new UsageError(`${path}: expected its default export to be a Scenario: ${fault}`);
+  if (fault !== null) {
+    const field = /`(\w+)`/.exec(fault)?.[1];
+    const place = field === undefined ? path : firstLine(path, new RegExp(`\\b${field} *[:(]`));
+    throw new UsageError(`${place}: expected its default export to be a Scenario: ${fault}`);
+  }
   const scenario = exported as Scenario;
   if (catalogue.some(({ name }) => name === scenario.name)) {
     throw new UsageError(
@@ -80,6 +86,14 @@ export function scenarioIn(path: string, module: string): Scenario {
   }
   if (isOwnSystem(scenario)) watchForLoops(path);
   return withLines(path, scenario);
+}
+
+/** `path:12`, for the first line of the file that matches; the path alone if none does. */
+function firstLine(path: string, pattern: RegExp): string {
+  const index = readFileSync(path, 'utf8')
+    .split('\n')
+    .findIndex((line) => pattern.test(line));
+  return index < 0 ? path : `${path}:${index + 1}`;
 }
 
 /** The watchdog looks once a second. */
@@ -102,12 +116,23 @@ function watchForLoops(path: string): void {
 }
 
 function defaultExport(path: string, module: string): unknown {
+  const exports = required(path, module);
+  // Of a CommonJS module, what it exports is the whole.
+  if (exports.default !== undefined || !types.isModuleNamespaceObject(exports))
+    return exports.default ?? exports;
+  const [name] = Object.keys(exports);
+  throw new UsageError(
+    name === undefined
+      ? `${path}: exports nothing: write \`export default\` before the scenario.`
+      : `${firstLine(path, /^export\b/)}: expected a default export, found only named ones: add \`export default ${name};\`.`,
+  );
+}
+
+function required(path: string, module: string): { readonly default?: unknown } {
   // Errors then name the line that the person wrote.
   if (typeScript.includes(extname(path))) process.setSourceMapsEnabled(true);
   try {
-    const exports = createRequire(import.meta.url)(module) as { readonly default?: unknown };
-    // Of a CommonJS module, what it exports is the whole.
-    return exports.default ?? exports;
+    return createRequire(import.meta.url)(module) as object;
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ERR_REQUIRE_ASYNC_MODULE')
@@ -175,7 +200,7 @@ const mistakes = new Set(['StoryError', 'ScriptError', 'DeterminismError', 'Mode
 /**
  * The same scenario; what its code throws is told with its place in the file, not as if detcd had broken. `path`: as the person named it.
  */
-function withLines(path: string, scenario: Scenario): Scenario {
+export function withLines(path: string, scenario: Scenario): Scenario {
   const called = <Result>(work: () => Result): Result => {
     try {
       return work();
@@ -205,10 +230,16 @@ function withLines(path: string, scenario: Scenario): Scenario {
     ...scenario,
     workload: (client) =>
       script(() =>
-        isOwnSystem(scenario) ? scenario.workload(client) : strictly(client, (own) => scenario.workload(own)),
+        isOwnSystem(scenario)
+          ? scenario.workload(client)
+          : strictly(client, (own) => scenario.workload(own), wrongArguments),
       ),
     nemesis: (story) => script(() => strictly(story, (own) => scenario.nemesis(own))),
-    ...told(scenario, ['judge', 'invariant', 'atEnd']),
+    judge: (observed) => [
+      ...called(() => scenario.judge?.(observed) ?? []),
+      ...idleClients(scenario, observed),
+    ],
+    ...told(scenario, ['invariant', 'atEnd']),
     ...(model === undefined ? {} : { model: { ...model, ...told(model, ['step', ...Object.keys(model)]) } }),
     sometimes: scenario.sometimes.map((each) => {
       const { when } = each;
@@ -217,16 +248,57 @@ function withLines(path: string, scenario: Scenario): Scenario {
   };
 }
 
+/** A script of the person's own that is called without `yield*` leaves no other sign. A workload that takes no client means to do nothing. */
+function idleClients({ workload }: Scenario, { idle, healedNs }: Observed): ScenarioCheck[] {
+  if (!idle || workload.length === 0) return [];
+  const sentence = 'no client asked for anything: is a yield* missing in the workload?';
+  const guarantee = 'A run in which nothing is asked proves nothing.';
+  return [
+    { name: 'clients do something', guarantee, detail: '', violations: [{ sentence, atNs: healedNs }] },
+  ];
+}
+
+/** How many of a call's first arguments are keys and values. */
+const keysAndValues: Readonly<Record<string, number>> = { get: 1, delete: 1, put: 2, compareAndSwap: 1 };
+
+/** A client's own calls take text; those of `client.etcd` take byte strings, which only the compiler tells from it. */
+function wrongArguments(call: string, args: readonly unknown[]): string | null {
+  const takesBytes = call.startsWith('etcd.');
+  for (let at = 0; at < (keysAndValues[call.replace('etcd.', '')] ?? 0); at++) {
+    if (typeof args[at] !== 'string')
+      return `expected ${takesBytes ? "a byte string, as bytes('a') makes it" : 'text'}, found ${inspect(args[at])}`;
+  }
+  for (const parts = takesBytes ? [...args] : []; parts.length > 0;) {
+    const part = parts.pop();
+    if (typeof part === 'string' && /[\u0100-\uffff]/.test(part))
+      return `expected a byte string, found text: write bytes(${inspect(part)}), with bytes of detcd/scenario`;
+    if (typeof part === 'object' && part !== null) parts.push(...Object.values(part));
+  }
+  return null;
+}
+
+/** The file and `line:column` of a line of a stack. */
+export function placeOfFrame(frame: string): { readonly file: string; readonly place: string } | null {
+  const [, file, place = ''] = /^\s+at (?:.*? \()?(.*):(\d+:\d+)\)?$/.exec(frame) ?? [];
+  return file === undefined ? null : { file: file.startsWith('file:') ? fileURLToPath(file) : file, place };
+}
+
 /** The error itself if it came out of detcd and is nobody's mistake: then its whole stack is of use. */
 function errorWithLine(path: string, error: unknown): unknown {
   if (!(error instanceof Error)) return new UsageError(`${path}: threw ${JSON.stringify(error)}`);
-  const frames = (error.stack ?? '').split('\n').filter((line) => /^\s+at /.test(line));
-  const file = `${resolve(path)}:`;
-  const own = frames.findIndex((frame) => frame.includes(file));
-  if (own !== 0 && !mistakes.has(error.name)) return error;
-  const [, place = ''] = /^(\d+:\d+)/.exec(frames[own]?.split(file)[1] ?? '') ?? [];
+  const frames = (error.stack ?? '').split('\n').flatMap((line) => placeOfFrame(line) ?? []);
+  // The person's files: this one, and those that it imports.
+  const own = frames.find(
+    ({ file }) => isAbsolute(file) && !ownCode.some((folder) => file.startsWith(folder)),
+  );
+  if ((own === undefined || own !== frames[0]) && !mistakes.has(error.name)) return error;
+  const file = own === undefined || own.file === resolve(path) ? path : relative('.', own.file);
   const what = mistakes.has(error.name) ? error.message : `${error.name}: ${error.message}`;
-  const mistake = new UsageError(`${path}${place === '' ? '' : `:${place}`}: ${what}`);
+  const mistake = new UsageError(`${file}${own === undefined ? '' : `:${own.place}`}: ${what}`);
   mistake.stack = error.stack ?? '';
   return mistake;
 }
+
+const ownCode = ['dist/', 'core/', 'sim/', 'scenarios/', 'node_modules/'].map((folder) =>
+  fileURLToPath(new URL(folder, packageRoot)),
+);

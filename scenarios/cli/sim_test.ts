@@ -1,8 +1,7 @@
-/** Scenarios as tests: `simTest('nothing is lost', { seeds: 100 }, scenario)` in a file of vitest's. */
+/** Scenarios as tests: `simTest('nothing is lost', { seeds: 100 }, scenario)` in a file of vitest's, Jest's or node:test's. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { it } from 'vitest';
 import type { BugId } from '../../core/bugs.ts';
 import type { RunRequest } from '../../sim/etcd/run.ts';
 import { hosted } from '../../sim/programs/host.ts';
@@ -18,10 +17,10 @@ import { inSeconds } from '../../sim/trace/moment_text.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { findScenario } from '../catalogue.ts';
 import { plural } from './format.ts';
+import { UsageError } from './mistakes.ts';
 import { reproducingLine } from './report.ts';
 import { differenceLines, writeRunFiles } from './run_files.ts';
-
-export { unique } from '../../sim/programs/scenario.ts';
+import { placeOfFrame, withLines } from './scenario_file.ts';
 
 export interface SimTestOptions {
   /** New seeds to run, after those of the corpus. */
@@ -34,7 +33,7 @@ export interface SimTestOptions {
   readonly bugs?: readonly BugId[];
   /** Whether each goal must be reached by some seed (default: from 10 new seeds on). */
   readonly goals?: boolean;
-  /** The scenario's own file, if it has one: then the line that runs it without vitest is printed, too. */
+  /** The scenario's own file, if it has one: then the line that runs it without a test runner is printed, too. */
   readonly file?: string;
   /** Real time for all seeds, in ms (default 10 s for each). */
   readonly timeoutMs?: number;
@@ -62,31 +61,69 @@ const goalSeedsMin = 10;
  * first that fails is appended to the corpus, and fails the test with its sentence and the lines that run it again.
  * DETCD_SEED=N runs only that seed.
  */
-export function simTest(
-  name: string,
-  options: SimTestOptions,
-  scenario: Scenario | SystemScenario | Programs,
-): void;
-/** Node programs, unchanged (docs/PROGRAMS.md). A red seed is also shrunk, and its timeline written. */
-export function simTest(name: string, options: SimTestOptions & Programs): void;
-export function simTest(name: string, options: SimTestOptions, scenario: object = options): void {
-  const fault = isPrograms(scenario) ? null : checkScenario(scenario);
-  if (fault !== null) throw new TypeError(`simTest('${name}'): expected a Scenario: ${fault}`);
-  if (!Number.isInteger(options.seeds) || options.seeds < 0) {
-    throw new TypeError(
-      `simTest('${name}'): expected \`seeds\` to be a whole number, found ${options.seeds}`,
+export interface SimTest {
+  (name: string, options: SimTestOptions, scenario: Scenario | SystemScenario | Programs): void;
+  /** Node programs, unchanged (docs/PROGRAMS.md). A red seed is also shrunk, and its timeline written. */
+  (name: string, options: SimTestOptions & Programs): void;
+}
+
+/** By test runner: the command that runs one test of a file. Both are quoted for a shell. */
+const commandOf = {
+  vitest: (path: string, pattern: string) => `npx vitest run ${path} -t ${pattern}`,
+  jest: (path: string, pattern: string) =>
+    `NODE_OPTIONS=--experimental-vm-modules npx jest ${path} -t ${pattern}`,
+  node: (path: string, pattern: string) => `node --test --test-name-pattern ${pattern} ${path}`,
+};
+
+export type RunnerName = keyof typeof commandOf;
+
+/** Declares a test. The runner tells the body which file it is in, if it knows. */
+export type Declare = (name: string, timeoutMs: number, body: (testPath?: string) => Promise<void>) => void;
+
+/** The longest that a timer can wait. */
+const neverMs = 2 ** 31 - 1;
+
+export function simTestOf(runner: RunnerName, declare: Declare): SimTest {
+  return function simTest(name: string, options: SimTestOptions, scenario: object = options): void {
+    const fault = isPrograms(scenario) ? null : checkScenario(scenario);
+    if (fault !== null) throw new TypeError(`simTest('${name}'): expected a Scenario: ${fault}`);
+    if (!Number.isInteger(options.seeds) || options.seeds < 0) {
+      throw new TypeError(
+        `simTest('${name}'): expected \`seeds\` to be a whole number, found ${options.seeds}`,
+      );
+    }
+    const timeoutMs = options.timeoutMs ?? msPerSeed * (options.seeds + 10);
+    const { frame, file } = callerOf(simTest);
+    declare(
+      name,
+      process.env['DETCD_INSPECT'] === undefined ? Math.min(timeoutMs, neverMs) : neverMs,
+      (testPath = file) =>
+        runSimTest(name, options, scenario, testPath, runner).catch((error: unknown) => {
+          // The runner then shows the person's test, and not these lines.
+          if (error instanceof SimTestError || error instanceof ProgramsError)
+            error.stack = `${error.name}: ${runner === 'vitest' ? name : error.message}\n${frame}`;
+          throw error;
+        }),
     );
-  }
-  const timeout = options.timeoutMs ?? msPerSeed * (options.seeds + 10);
-  const [declared = ''] = (new Error().stack ?? '').split('\n').slice(2);
-  it(name, { timeout: process.env['DETCD_INSPECT'] === undefined ? timeout : 0 }, ({ task }) =>
-    runSimTest(name, options, scenario, task.file.filepath).catch((error: unknown) => {
-      // Vitest then shows the person's test, and not these lines.
-      if (error instanceof SimTestError || error instanceof ProgramsError)
-        error.stack = `${error.name}: ${name}\n${declared}`;
-      throw error;
-    }),
-  );
+  };
+}
+
+/** Where a function that is under way was called: the line of the stack, and its file. */
+export function callerOf(called: (...args: never[]) => unknown): {
+  readonly frame: string;
+  readonly file: string;
+} {
+  const holder = { stack: '' };
+  Error.captureStackTrace(holder, called);
+  const frame = holder.stack.split('\n')[1] ?? '';
+  return { frame, file: placeOfFrame(frame)?.file ?? 'script' };
+}
+
+/** A scenario as a person gave it in the file `path`, ready to run: its mistakes will be told with their lines. */
+export function runnable(given: object, path: string): Scenario {
+  if (isPrograms(given)) return hosted(given, path);
+  const scenario = given as Scenario;
+  return findScenario(scenario.name) === scenario ? scenario : withLines(path, scenario);
 }
 
 /** What the test does, for the test file at `testPath`. Throws SimTestError. */
@@ -95,8 +132,9 @@ export async function runSimTest(
   options: SimTestOptions,
   given: object,
   testPath: string,
+  runner: RunnerName = 'vitest',
 ): Promise<void> {
-  const scenario = isPrograms(given) ? hosted(given, options.file ?? testPath) : (given as Scenario);
+  const scenario = runnable(given, options.file ?? testPath);
   const corpusFile = corpusPath(testPath);
   const corpus = readCorpus(corpusFile);
   const known = corpus[name] ?? [];
@@ -112,9 +150,12 @@ export async function runSimTest(
     if (failure !== null) {
       if (options.finds?.test(failure.sentence) === true) return;
       if (!known.includes(seed)) writeCorpus(corpusFile, { ...corpus, [name]: [...known, seed] });
-      throw new SimTestError(failureText(failure, name, scenario, seed, options, testPath));
+      const path = relative(process.cwd(), testPath).replaceAll('\\', '/');
+      // Runners take a test's name for a regular expression.
+      const again = commandOf[runner](quoted(path), quoted(name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')));
+      throw new SimTestError(failureText(failure, scenario, seed, options, again));
     }
-    // Vitest's thread must answer in between.
+    // The runner's thread must answer in between.
     await new Promise((resolve) => setImmediate(resolve)); // oxlint-disable-line no-await-in-loop
   }
   if (options.finds !== undefined)
@@ -159,7 +200,8 @@ function runSeed(
   try {
     file = runScenario(request);
   } catch (error) {
-    if (error instanceof ProgramsError) return { sentence: error.message, lines: [], info: null };
+    if (error instanceof ProgramsError || error instanceof UsageError)
+      return { sentence: error.message, lines: [], info: null };
     const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);
     return { sentence: 'the run threw', lines: stack.split('\n'), info: null };
   }
@@ -213,20 +255,22 @@ function shrunkLines(request: RunRequest, forMs: number): string[] {
 
 function failureText(
   { sentence, lines, info }: SeedFailure,
-  name: string,
   scenario: Scenario,
   seed: string,
   { file }: SimTestOptions,
-  testPath: string,
+  again: string,
 ): string {
-  const path = relative(process.cwd(), testPath).replaceAll('\\', '/');
   const out = [`${scenario.name} seed ${seed}: ${sentence}`, ...lines.map((line) => `  ${line}`), ''].map(
     inSeconds,
   );
-  out.push(`again: DETCD_SEED=${seed} npx vitest run ${path} -t '${name.replaceAll("'", "'\\''")}'`);
-  const runnable = file ?? (findScenario(scenario.name) === scenario ? scenario.name : null);
-  if (info !== null && runnable !== null) out.push(`or:    ${reproducingLine(info, { scenario: runnable })}`);
+  out.push(`again: DETCD_SEED=${seed} ${again}`);
+  const named = file ?? (findScenario(scenario.name) === scenario ? scenario.name : null);
+  if (info !== null && named !== null) out.push(`or:    ${reproducingLine(info, { scenario: named })}`);
   return out.join('\n');
+}
+
+function quoted(word: string): string {
+  return /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
 
 /** `a/b.test.ts` keeps its seeds in `a/testdata/b.seeds.json`. */

@@ -148,6 +148,15 @@ export function requestOf(
   imports: readonly ImportedMember[],
   scenarioFile?: string,
 ): RunRequest {
+  return {
+    ...recordedRequest(info, path),
+    ...recordedScenario(info, path, scenarioFile),
+    ...(imports.length === 0 ? {} : { imported: imports.map(({ directory }) => directory) }),
+  };
+}
+
+/** All of that but for the scenario and the directories. */
+export function recordedRequest(info: RunInfo, path: string): Omit<RunRequest, 'scenario'> {
   const bugs = info.options.bugs.map((name) => {
     if (isBugId(name)) return name;
     throw new UsageError(
@@ -156,7 +165,6 @@ export function requestOf(
   });
   const { members, clients, durationMs, load, knobs = {} } = info.options;
   return {
-    ...recordedScenario(info, path, scenarioFile),
     seed: info.seed,
     members,
     clients,
@@ -165,7 +173,6 @@ export function requestOf(
     knobs,
     interventions: info.interventions,
     ...(load === undefined ? {} : { load }),
-    ...(imports.length === 0 ? {} : { imported: imports.map(({ directory }) => directory) }),
   };
 }
 

@@ -90,6 +90,8 @@ export class ClientActor implements ClientPorts {
   readonly endpoint: number;
   /** The script has come to its end. */
   finished = false;
+  /** The script has waited for something other than time. */
+  hasAsked = false;
   /** The load has ended: the script is to come to its own end. */
   over = false;
 
@@ -201,6 +203,7 @@ export class ClientActor implements ClientPorts {
     for (let answered = 0; wait !== null; answered++) {
       assert(answered < immediateAnswersMax, 'a script must wait for something now and then');
       this.wait++;
+      this.hasAsked ||= !isSleep(wait);
       if (isSleep(wait) || isUntil(wait)) {
         const dueNs = this.nowNs() + wakeDelayNs(wait);
         this.world.scheduler.schedule(dueNs, Ev.clientWake, this.endpoint, this.wait, 0, null);

@@ -30,6 +30,8 @@ export interface Finale {
   readonly healedNs: number;
   /** Whether every client's script came to its own end; false if it was not asked to. */
   readonly woundDown: boolean;
+  /** Whether any of them asked for something. */
+  readonly asked: boolean;
 }
 
 /** How often each member of a quorum is asked, whose answers to clients tell nothing. */
@@ -44,6 +46,8 @@ const stopTimeoutMs = 5000;
  */
 export function finale(cluster: Cluster, windDownMs = 0): Finale {
   cluster.stopNemesis();
+  // From here on clients also ask what the finale tells them to.
+  const asked = cluster.clients.some(({ hasAsked }) => hasAsked);
   if (windDownMs === 0) for (const client of cluster.clients) client.stop();
   const quorumStall = cluster.violations.length === 0 ? quorumAlone(cluster, windDownMs > 0) : null;
   heal(cluster);
@@ -54,7 +58,16 @@ export function finale(cluster: Cluster, windDownMs = 0): Finale {
   const { copies } = cluster.interventions;
   const lost = (): readonly number[] => copies.lostMembers();
   if (cluster.violations.length > 0) {
-    return { judged: false, stalled: null, waiting, diverged: null, lost: lost(), healedNs, woundDown };
+    return {
+      judged: false,
+      stalled: null,
+      waiting,
+      diverged: null,
+      lost: lost(),
+      healedNs,
+      woundDown,
+      asked,
+    };
   }
   const difference = (): string | null => cluster.disagreement(lost()) ?? laggingWatchers(cluster);
   whileWatchersCatchUp(cluster, (untilNs) => {
@@ -62,7 +75,7 @@ export function finale(cluster: Cluster, windDownMs = 0): Finale {
   });
   const diverged = difference() ?? differentHashes(cluster) ?? silentWatch(cluster);
   const why = stalled === null && diverged !== null ? whoWaits(cluster) : waiting;
-  return { judged: true, stalled, waiting: why, diverged, lost: lost(), healedNs, woundDown };
+  return { judged: true, stalled, waiting: why, diverged, lost: lost(), healedNs, woundDown, asked };
 }
 
 function windDown(cluster: Cluster, windDownMs: number): boolean {

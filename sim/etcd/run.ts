@@ -258,6 +258,8 @@ function startAll(
     const script = scenario.workload(prefix === '' ? workloadClient : withPrefix(workloadClient, prefix));
     const left = load?.find(({ client: number }) => number === workloadClient.number);
     const nowNs = (): number => cluster.world.scheduler.nowNs;
+    // What was taken out of its load, it would have asked.
+    client.hasAsked = left !== undefined;
     client.start(left === undefined ? script : limited(script, left.operations, nowNs));
   }
 }
@@ -319,8 +321,10 @@ export function judge(cluster: Cluster, end: Finale, scenario: Pick<Scenario, 'j
 }
 
 /** What the scenario's own goals and checks go by. */
-function observedBy(cluster: Cluster, { healedNs, woundDown }: Finale): Observed {
-  return { notes: cluster.world.notes, clients: cluster.clients.length, healedNs, woundDown };
+function observedBy(cluster: Cluster, { healedNs, woundDown, asked }: Finale): Observed {
+  const { notes } = cluster.world;
+  const idle = !asked && notes.length === 0;
+  return { notes, clients: cluster.clients.length, healedNs, woundDown, idle };
 }
 
 function violationsOf({ name, violations }: ScenarioCheck): Violation[] {

@@ -58,6 +58,8 @@ export interface Observed {
   readonly healedNs: number;
   /** Whether every client's script came to its own end in time. */
   readonly woundDown: boolean;
+  /** No client's script did anything but sleep, though all had their whole load. */
+  readonly idle: boolean;
 }
 
 /** A promise of a scenario, and what broke it. */

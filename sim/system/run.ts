@@ -180,8 +180,10 @@ class Run extends EventLoop implements StoryHost {
     this.run(world.scheduler.nowNs + quietMs * nsPerMs);
     const report = this.judge();
     const difference = scenario.atEnd?.(this.looks()) ?? null;
-    const observed: Observed = { notes: world.notes, clients: this.options.clients, healedNs, woundDown };
-    return this.file(report, waiting, difference, observed);
+    const { notes } = world;
+    const { clients, load } = this.options;
+    const idle = !world.clients.some(({ hasAsked }) => hasAsked) && notes.length === 0 && load === undefined;
+    return this.file(report, waiting, difference, { notes, clients, healedNs, woundDown, idle });
   }
 
   private heal(): void {

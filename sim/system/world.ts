@@ -367,6 +367,8 @@ export class ClientProcess extends Process {
   person: number;
   over = false;
   finished = false;
+  /** The script has waited for something other than time. */
+  hasAsked = false;
   /** Of the operations since the faults ended. */
   answeredSince = 0;
   readonly client: Client;
@@ -426,6 +428,7 @@ export class ClientProcess extends Process {
       return;
     }
     const number = ++this.wait;
+    this.hasAsked ||= !isSleep(wait);
     if (isSleep(wait) || isUntil(wait)) {
       const wake = (): void => {
         if (this.runner !== null && number === this.wait)

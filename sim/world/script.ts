@@ -117,11 +117,12 @@ const unbegunMax = 10;
 
 /**
  * A person's script, in which a forgotten `yield*` is told with its line: such a call does nothing, and the run would pass. `subject` is what the
- * script is given, a client or a story. Throws ScriptError.
+ * script is given, a client or a story. `misuse` says what is wrong with the arguments of a call, such as `etcd.put`, or null. Throws ScriptError.
  */
 export function* strictly<Subject extends object>(
   subject: Subject,
   start: (subject: Subject) => Script | undefined,
+  misuse: (call: string, args: readonly unknown[]) => string | null = () => null,
 ): Script {
   // Made at the call, for only then has their stack its line.
   const unbegun = new Set<ScriptError>();
@@ -133,13 +134,15 @@ export function* strictly<Subject extends object>(
     unbegun.delete(mistake);
     return yield* script;
   }
-  const watched = <Holder extends object>(holder: Holder): Holder =>
+  const watched = <Holder extends object>(holder: Holder, prefix = ''): Holder =>
     new Proxy(holder, {
       get(target, name) {
         const member: unknown = Reflect.get(target, name);
         if (typeof member !== 'function')
-          return name === 'etcd' && member !== undefined ? watched(member as object) : member;
+          return name === 'etcd' && member !== undefined ? watched(member as object, 'etcd.') : member;
         return (...args: unknown[]): unknown => {
+          const wrong = misuse(prefix + String(name), args);
+          if (wrong !== null) throw new ScriptError(`${prefix}${String(name)}(...): ${wrong}`);
           const result: unknown = member.apply(target, args);
           if (!isScript(result)) return result;
           if (unbegun.size >= unbegunMax) complain();

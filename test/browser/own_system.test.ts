@@ -24,7 +24,7 @@ describePage('other systems in the page', (stage) => {
   });
 
   it('one of one’s own runs live, and is offered nothing that only etcd can do', async () => {
-    const server = spawn(process.execPath, ['tools/viz.mjs', exampleStore().file]);
+    const server = spawn(process.execPath, ['bin/detcd.mjs', 'view', exampleStore().file]);
     onTestFinished(() => void server.kill());
     const said = String(await once(server.stdout, 'data'));
     const { page, errors } = await stage.browser.open(/http\S+/.exec(said)?.[0] ?? said);

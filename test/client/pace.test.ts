@@ -153,6 +153,7 @@ describe('txns over several keys', () => {
       clients: 2,
       healedNs: 0,
       woundDown: true,
+      idle: false,
     };
     const [check] = judgeMultiKeyTxns(observed);
     expect(check?.violations).toEqual([

@@ -11,6 +11,6 @@ export function exampleStore(behind = '', added = ''): { readonly folder: string
   installIn(folder);
   const file = join(folder, 'my-store.ts');
   const text = readFileSync(new URL('../../docs/SYSTEMS.md', import.meta.url), 'utf8');
-  writeFileSync(file, (/```ts\n([^]*?)```/.exec(text)?.[1] ?? '').replace(behind, behind + added));
+  writeFileSync(file, (/```ts\n\/\/ .*\n([^]*?)```/.exec(text)?.[1] ?? '').replace(behind, behind + added));
   return { folder, file };
 }

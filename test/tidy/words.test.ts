@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { version } from '../../core/version.ts';
 import { root, sources } from './sources.ts';
 
-/** A file or folder of this repository, as documents name it; NAME and test/story stand for a reader's own. */
+/** A file or folder of this repository, as documents name it; NAME and leader_naps stand for a reader's own. */
 const named = /(?<![\w/.-])((?:core|sim|scenarios|viz|test|tools|docs)\/[\w/.-]*\w)/g;
 
 describe('the words', () => {
@@ -30,6 +30,7 @@ describe('the words', () => {
   it('what the documents name is there', () => {
     const documents = [
       'README.md',
+      'CONTRIBUTING.md',
       ...readdirSync(join(root, 'docs'), { encoding: 'utf8', recursive: true }).map((name) => `docs/${name}`),
     ];
     const lost = documents
@@ -39,7 +40,7 @@ describe('the words', () => {
           .map(([, place = '']) => place)
           .filter(
             (place) =>
-              !/NAME|^test\/story/.test(place) &&
+              !/NAME|leader_naps/.test(place) &&
               !['', '.ts', '.test.ts'].some((end) => existsSync(join(root, place + end))),
           )
           .map((place) => `${path}: ${place}`),

@@ -303,7 +303,7 @@ class Simulator {
   constructor() {
     const Made = workerClass();
     if (Made === undefined)
-      throw new Error('this page can only show recorded runs; live runs need `npm run viz`');
+      throw new Error('this page can only show recorded runs; live runs need `detcd view`');
     this.worker = new Made();
     this.worker.addEventListener('message', ({ data }: MessageEvent<WorkerMessage>) => {
       if (data.type === 'progress') return;

@@ -35,7 +35,7 @@ export function specOf({ scenario, seed, options, interventions }: RunInfo): Req
 /** Why the page can't run it again, in a sentence; null if it can. */
 export function whyNotRunnable({ scenario, options }: RunInfo, known: readonly string[]): string | null {
   if (known.length === 0)
-    return 'This page can only show recorded runs: the simulator is not part of it. `npm run viz` opens one that has it.';
+    return 'This page can only show recorded runs: the simulator is not part of it. `detcd view` opens one that has it.';
   if (options.source !== undefined)
     return `This run is of a scenario of its own (${options.source.file}), which the page does not have. \`detcd fork\` can change it.`;
   if (options.imported !== undefined)

@@ -143,7 +143,7 @@ export function ask(
 ): Promise<WorkerMessage> {
   const Made = workerClass();
   if (Made === undefined) {
-    return Promise.reject(new Error('this page can only show recorded runs; live runs need `npm run viz`'));
+    return Promise.reject(new Error('this page can only show recorded runs; live runs need `detcd view`'));
   }
   const worker = new Made();
   return new Promise<WorkerMessage>((resolve, reject) => {

@@ -42,7 +42,7 @@ export class Places {
     if (location.protocol === 'file:') {
       this.host.fail(
         'this page',
-        'it can only show recorded runs; lessons, known bugs and swarms need `npm run viz`',
+        'it can only show recorded runs; lessons, known bugs and swarms need `detcd view`',
       );
       return;
     }

@@ -71,6 +71,6 @@ function whyNoLook({ options, messageTypes }: RunInfo): string | null {
   if (source !== undefined)
     return `This run\u2019s scenario is in a file of its own, ${source.file}, which this page does not have.`;
   if (workerClass() === undefined)
-    return 'This page is a single file without the simulator. Open the trace in the page that `npm run viz` serves.';
+    return 'This page is a single file without the simulator. Open the trace in the page that `detcd view` serves.';
   return null;
 }

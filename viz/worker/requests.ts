@@ -30,7 +30,7 @@ export class SpecError extends Error {
   override readonly name = 'SpecError';
 }
 
-/** What the page offers. `npm run viz ./my-system.ts` has the worker load a person's own scenario first. */
+/** What the page offers. `detcd view ./my-system.ts` has the worker load a person's own scenario first. */
 export const stories = [...((globalThis as { ownScenarios?: Scenario[] }).ownScenarios ?? []), ...allStories];
 
 const durationMsMin = 1;

@@ -26,9 +26,6 @@ import {
   setLogVerbosity,
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
-import { loadSync } from '@grpc/proto-loader';
-import { ReflectionService } from '@grpc/reflection';
-import { HealthImplementation } from 'grpc-health-check';
 import { type ErrorResponse, errors } from '../../api/errors.ts';
 import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from '../../api/lease.ts';
 import type { SnapshotRequest, SnapshotResponse } from '../../api/maintenance.ts';
@@ -56,7 +53,7 @@ import type { Log } from '../../ports.ts';
 import { answerBytes } from '../../server/apply_kv.ts';
 import type { Member } from '../../server/member.ts';
 import { errorOfReason, reasonOf, RequestFailure, statusOf } from '../config/errors.ts';
-import { packageRoot } from '../config/package_root.ts';
+import { ifInstalled, packageRoot } from '../config/package_root.ts';
 import type { ServedMember } from '../host/member_host.ts';
 import { toStranger } from '../security/strangers.ts';
 import { gatedSocketOf } from '../security/frame_gate.ts';
@@ -542,16 +539,27 @@ export function protoFolder(): string | null {
   return existsSync(`${folder}rpc.proto`) ? folder : null;
 }
 
-/** Health checks and reflection, beside the services of etcd. */
-export function addInformation(server: Server, methods: readonly ServedMethod[], log: Log): void {
+/** Health checks and reflection, beside the services of etcd. No client of etcd needs them, so a member does without their packages. */
+export async function addInformation(
+  server: Server,
+  methods: readonly ServedMethod[],
+  log: Log,
+): Promise<void> {
   const services = [...new Set(methods.map(({ definition }) => serviceName(definition.path)))];
-  const serving = ['', ...services].map((name) => [name, 'SERVING'] as const);
-  new HealthImplementation(Object.fromEntries(serving)).addToServer(server);
-  const folder = protoFolder();
-  if (folder === null) {
-    log.line('warning', 'reflection is off: core/real/proto was not found');
-    return;
+  const health = await ifInstalled(import('grpc-health-check'));
+  if (health === null) log.line('info', "gRPC's health service is off: npm install grpc-health-check");
+  else {
+    const serving = ['', ...services].map((name) => [name, 'SERVING'] as const);
+    new health.HealthImplementation(Object.fromEntries(serving)).addToServer(server);
   }
-  const definition = loadSync([...protoFiles], { includeDirs: [folder], keepCase: true });
-  new ReflectionService(definition, { services }).addToServer(server);
+  const loader = await ifInstalled(import('@grpc/proto-loader'));
+  const reflection = await ifInstalled(import('@grpc/reflection'));
+  const folder = protoFolder();
+  if (loader === null || reflection === null)
+    log.line('info', "gRPC's reflection is off: npm install @grpc/reflection @grpc/proto-loader");
+  else if (folder === null) log.line('warning', 'reflection is off: core/real/proto was not found');
+  else {
+    const definition = loader.loadSync([...protoFiles], { includeDirs: [folder], keepCase: true });
+    new reflection.ReflectionService(definition, { services }).addToServer(server);
+  }
 }

@@ -1,0 +1,179 @@
+/**
+ * Every block of every document, in its order, as a reader would take it: README.md and CONTRIBUTING.md in a fresh clone, the others in a
+ * project that has the packed package.
+ *
+ *     ts, js       a file, named by its first line. TypeScript must hold under `strict` and `nodenext`; what nothing else names is run
+ *     sh           commands. They exit with 0; with 1 if their comment begins with "red", with 3 if with "undecided"
+ *     console      commands behind `$ `, and lines of their output: these must come, but for their numbers and what `...` leaves out
+ *     text         is only read
+ *
+ * A command that shows no output gets fewer seeds and less time. npm scripts that `.ci/run` has as steps are left to it.
+ */
+import { execFileSync } from 'node:child_process';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { expect, it } from 'vitest';
+import { hasEtcd } from '../etcd_process.ts';
+import { root } from '../tidy/sources.ts';
+import { equipped, Job, sh, tarball, write } from './installed.ts';
+
+interface Command {
+  readonly line: string;
+  readonly code: number;
+  readonly shown: string[];
+}
+
+const read = (path: string): string => readFileSync(join(root, path), 'utf8');
+const inClone = ['README.md', 'CONTRIBUTING.md'];
+const inDocs = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' }).map(
+  (name) => `docs/${name}`,
+);
+const documents = [...inClone, ...inDocs.filter((path) => path.endsWith('.md'))];
+
+function blocksOf(path: string): { readonly language: string; readonly text: string }[] {
+  return [...read(path).matchAll(/^```(\w*)\n([^]*?)^```$/gm)].map(([, language = '', text = '']) => ({
+    language,
+    text,
+  }));
+}
+
+function commandsOf(language: string, text: string): Command[] {
+  const commands: Command[] = [];
+  for (const each of text.replaceAll('\\\n', ' ').trimEnd().split('\n')) {
+    if (language === 'console' && !each.startsWith('$ ')) commands.at(-1)?.shown.push(each);
+    else {
+      const [line = '', comment = ''] = each.replace(/^\$ /, '').split(/ +# /);
+      commands.push({
+        line,
+        code: /^red\b/.test(comment) ? 1 : comment.startsWith('undecided') ? 3 : 0,
+        shown: [],
+      });
+    }
+  }
+  return commands;
+}
+
+function shortened({ line, code, shown }: Command): string {
+  if (shown.length > 0) return line;
+  const seedsMax = code === 0 ? 3 : 20;
+  return line
+    .replace(
+      /(--seeds|--runs) (\d+)/,
+      (_, flag: string, count: string) => `${flag} ${Math.min(Number(count), seedsMax)}`,
+    )
+    .replace(/--time \w+/, '--time 2s')
+    .replace(/detcd shrink(?!.*--time)/, '$& --time 3s');
+}
+
+const masked = (text: string): string =>
+  text
+    .replaceAll(/\b[\da-f]*\d[\da-f,.]*/g, 'N')
+    .replaceAll(/\s+/g, ' ')
+    .trim();
+
+/** What a command that goes on has printed when the next one may come; null for one that ends by itself. */
+function readyOf(line: string): RegExp | null {
+  if (line.startsWith('for ')) return /(?:ready to serve client requests[^]*){3}/;
+  if (line.endsWith('&')) return /^etcd |detcd serve/.test(line) ? /ready to serve client requests/ : /./;
+  return /detcd view|--listen /.test(line) ? /http:\/\/\S+/ : null;
+}
+
+async function take(command: Command, folder: string, jobs: Job[]): Promise<void> {
+  const line = shortened(command);
+  const script = /^npm (?:run )?(\S+)/.exec(line)?.[1];
+  if (
+    script !== undefined &&
+    new RegExp(`^step .* npm (?:run --silent )?${script}\\b`, 'm').test(read('.ci/run'))
+  )
+    return;
+  if (line.startsWith('etcd ') && !hasEtcd) return;
+  if (line === 'kill %1') return jobs[0]?.stop();
+  const ready = readyOf(line);
+  if (ready !== null) {
+    const job = new Job(`${line}\nwait`, folder);
+    jobs.push(job);
+    await job.prints(ready);
+    if (!line.endsWith('&') && !line.startsWith('for '))
+      expect((await fetch(ready.exec(job.output)?.[0] ?? '')).status).toBe(200);
+    return;
+  }
+  const { code, output } = await sh(line, folder);
+  expect(code, `${line}\n${output}`).toBe(command.code);
+  const missing = command.shown.filter(
+    (each) => !each.split('...').every((part) => masked(output).includes(masked(part))),
+  );
+  expect(missing, `${line}\n${output}`).toEqual([]);
+}
+
+function folderFor(path: string): string {
+  if (!inClone.includes(path)) {
+    const folder = join(equipped(), basename(path, '.md'));
+    mkdirSync(folder);
+    // Who installs does so in a project of their own.
+    if (read(path).includes('\nnpm install')) {
+      write(folder, { 'package.json': '{}' });
+      cpSync(tarball(), join(folder, basename(tarball())));
+    }
+    return folder;
+  }
+  const clone = join(equipped(), '..', 'clone');
+  const listed = ['ls-files', '--cached', '--others', '--exclude-standard'];
+  if (!existsSync(clone))
+    for (const file of execFileSync('git', listed, { cwd: root, encoding: 'utf8' }).trim().split('\n'))
+      cpSync(join(root, file), join(clone, file));
+  return clone;
+}
+
+async function follow(path: string): Promise<void> {
+  const folder = folderFor(path);
+  const [files, jobs]: [string[], Job[]] = [[], []];
+  try {
+    for (const { language, text } of blocksOf(path)) {
+      if (language === 'ts' || language === 'js') {
+        files.push(/^\/\/ (\S+)/.exec(text)?.[1] as string);
+        write(folder, { [files.at(-1) as string]: text });
+      } else if (language !== 'text')
+        for (const command of commandsOf(language, text)) await take(command, folder, jobs);
+    }
+  } finally {
+    await Promise.all(jobs.map((job) => job.stop()));
+  }
+  const typed = files.filter((name) => name.endsWith('.ts'));
+  if (inClone.includes(path) || typed.length === 0) return;
+  const strict =
+    '--noEmit --strict --module nodenext --target es2023 --allowImportingTsExtensions --skipLibCheck';
+  expect(await sh(`npx tsc ${strict} ${typed.join(' ')}`, folder)).toEqual({ code: 0, output: '' });
+  for (const name of typed.filter((each) => read(path).split(each).length === 2))
+    expect(
+      await sh(`npx rolldown ${name} --platform node --file run.mjs && node run.mjs`, folder),
+    ).toMatchObject({ code: 0 });
+}
+
+it('every block says what it is, and no command stands outside of one', () => {
+  for (const path of documents) {
+    for (const { language, text } of blocksOf(path)) {
+      expect(['ts', 'js', 'sh', 'console', 'text'], `${path}: ${text}`).toContain(language);
+      if (language === 'ts' || language === 'js') expect(text, path).toMatch(/^\/\/ \S+\.\w+\n/);
+      if (language === 'text') expect(text, path).not.toMatch(/^(?:\$|np[mx]) /m);
+    }
+    expect(read(path).replaceAll(/^```[^]*?^```$/gm, ''), path).not.toMatch(
+      /^ {4}(?:np[mx]|detcd|etcdctl) /m,
+    );
+  }
+});
+
+it('the test that README.md shows is the one that `npm run example` runs', () => {
+  expect(read('docs/PROGRAMS.md')).toContain(
+    blocksOf('README.md').find(({ language }) => language === 'ts')?.text,
+  );
+});
+
+/** These share the clone, or etcd's ports. */
+const inTurn = (path: string): boolean =>
+  inClone.includes(path) || /^(?:npx detcd serve|\$ etcd) /m.test(read(path));
+const toFollow = documents.filter((path) => blocksOf(path).some(({ language }) => language !== 'text'));
+
+it.concurrent(toFollow.filter(inTurn).join(', '), { timeout: 600_000 }, async () => {
+  for (const path of toFollow.filter(inTurn)) await follow(path);
+});
+it.concurrent.for(toFollow.filter((path) => !inTurn(path)))('%s', (path) => follow(path));

@@ -1,0 +1,88 @@
+/** The tarball, installed into two empty projects: alone, and with the packages that the documents name. And a person's shell in there. */
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { version } from '../../core/version.ts';
+import { root } from '../tidy/sources.ts';
+
+const home = (): string => process.env['DETCD_INSTALLED'] ?? '';
+export const tarball = (): string => join(home(), `detcd-${version}.tgz`);
+export const alone = (): string => join(home(), 'alone');
+export const equipped = (): string => join(home(), 'equipped');
+
+const beside = 'etcd3 vitest@4 jest@30 typescript@5.9 @types/node@20 pg pg-boss@10 tar @electric-sql/pglite';
+
+export function setup(): () => void {
+  process.env['DETCD_INSTALLED'] = realpathSync(mkdtempSync(join(tmpdir(), 'detcd-package-')));
+  const npm = (cwd: string, words: string): unknown =>
+    execFileSync('npm', [...words.split(' '), '--loglevel=error'], { cwd, env: personsEnvironment() });
+  npm(root, 'run build');
+  npm(root, `pack --pack-destination ${home()}`);
+  for (const [folder, more] of [
+    [alone(), ''],
+    [equipped(), ` ${beside}`],
+  ] as const) {
+    write(folder, { 'package.json': '{ "type": "module" }' });
+    npm(folder, `install --no-audit --no-fund --ignore-scripts ${tarball()}${more}`);
+  }
+  return () => rmSync(home(), { recursive: true, force: true, maxRetries: 3 });
+}
+
+export function write(folder: string, files: Readonly<Record<string, string>>): void {
+  for (const [name, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, name)), { recursive: true });
+    writeFileSync(join(folder, name), text);
+  }
+}
+
+/** Without what npm and vitest tell the programs that they start; where the registry is stays. */
+function personsEnvironment(): NodeJS.ProcessEnv {
+  const theirs = /^(?:VITEST|NODE_ENV$|INIT_CWD$|npm_(?!config_(?:registry|cache|userconfig)))/;
+  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !theirs.test(name)));
+  const PATH = (env['PATH'] ?? '').split(':').filter((folder) => !folder.includes('node_modules/.bin'));
+  return { ...env, PATH: PATH.join(':'), NO_COLOR: '1' };
+}
+
+/** A line of the shell, with all that it starts. */
+export class Job {
+  /** Both streams. */
+  output = '';
+  readonly ended: Promise<number | null>;
+  private readonly pid: number;
+  private isOver = false;
+
+  constructor(line: string, cwd: string) {
+    const child = spawn('bash', ['-c', line], {
+      cwd,
+      env: personsEnvironment(),
+      detached: true,
+      stdio: ['ignore', 'pipe', 'pipe'],
+    });
+    for (const stream of [child.stdout, child.stderr])
+      stream.setEncoding('utf8').on('data', (text: string) => (this.output += text));
+    this.pid = child.pid as number;
+    this.ended = once(child, 'close').then(([code]) => ((this.isOver = true), code as number | null));
+  }
+
+  async prints(pattern: RegExp): Promise<void> {
+    while (!pattern.test(this.output)) {
+      if (this.isOver) throw new Error(`it ended without ${String(pattern)}:\n${this.output}`);
+      await new Promise((resolve) => setTimeout(resolve, 20));
+    }
+  }
+
+  async stop(): Promise<void> {
+    if (!this.isOver) process.kill(-this.pid, 'SIGTERM');
+    await this.ended;
+  }
+}
+
+export async function sh(
+  line: string,
+  cwd: string,
+): Promise<{ readonly code: number | null; readonly output: string }> {
+  const job = new Job(line, cwd);
+  return { code: await job.ended, output: job.output };
+}

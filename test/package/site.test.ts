@@ -1,0 +1,43 @@
+import { once } from 'node:events';
+import { readFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { chromium } from 'playwright-core';
+import { expect, it, onTestFinished } from 'vitest';
+import { headersOf } from '../../scenarios/cli/view.ts';
+import { chromiumPath, missingBrowser } from '../browser/chromium.ts';
+import { hasOracle } from '../oracle.ts';
+import { root } from '../tidy/sources.ts';
+import { sh } from './installed.ts';
+
+const hasChromium = hasOracle('Chromium', missingBrowser === null, 'install it to have the site looked at');
+
+it.runIf(hasChromium)(
+  'the site, below a path of a static host, can be searched and has types, page and package',
+  async () => {
+    expect(await sh('npm run site -- --base /detcd/', root)).toMatchObject({ code: 0 });
+    const server = createServer(({ url = '' }, response) => {
+      const path = url.replace(/\/$/, '/index.html');
+      readFile(join(root, 'dist', path.replace(/^\/detcd\//, 'site/'))).then(
+        (body) => response.writeHead(200, headersOf(path)).end(body),
+        () => response.writeHead(404).end(),
+      );
+    });
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const browser = await chromium.launch({ executablePath: chromiumPath });
+    onTestFinished(() => browser.close().then(() => void server.close()));
+    const page = await browser.newPage({
+      baseURL: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    });
+    await page.goto('/detcd/', { waitUntil: 'networkidle' });
+    await page.getByRole('button', { name: 'Search' }).click();
+    await page.locator('#localsearch-input').fill('ShrunkRun');
+    await page.locator('.result[href*="reference/detcd.html#shrunkrun"]').first().click();
+    await page.getByText('The faults and requests that are left').first().waitFor();
+    const download = await page.getByRole('link', { name: 'Download' }).first().getAttribute('href');
+    expect((await (await page.request.get(download ?? '')).body()).length).toBeGreaterThan(1_000_000);
+    await page.getByRole('link', { name: 'Live page' }).first().click();
+    await page.locator('a[href*="#lesson="]').first().waitFor();
+  },
+);

@@ -1,0 +1,32 @@
+// `node tools/publish.mjs [--dry-run]`: publishes the tagged version with provenance. It runs in the release workflow, whose variables say
+// which repository and tag this is: the registry takes a provenance only if the package names that very repository.
+import { execSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fail, root, run, shell } from './setup.mjs';
+
+const { GITHUB_SERVER_URL: server, GITHUB_REPOSITORY: repository, GITHUB_REF_NAME: tag } = process.env;
+const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+if (server === undefined || repository === undefined)
+  fail('A release is published by .github/workflows/release.yml: push its tag (CONTRIBUTING.md).');
+if (tag !== `v${version}`) fail(`expected the tag v${version}, as package.json says, found ${tag}`);
+
+await import('./build.mjs');
+// A copy is published, so that the clone stays as it was tagged.
+const folder = mkdtempSync(join(tmpdir(), 'detcd-publish-'));
+process.once('exit', () => rmSync(folder, { recursive: true }));
+run('npm', ['pack', '--loglevel=error', '--pack-destination', folder], { shell });
+run('tar', ['-xzf', `detcd-${version}.tgz`], { cwd: folder });
+const options = { cwd: join(folder, 'package'), shell };
+const home = `${server}/${repository}`;
+run(
+  'npm',
+  ['pkg', 'set', 'repository.type=git', `repository.url=git+${home}.git`, `bugs=${home}/issues`],
+  options,
+);
+const registry = execSync('npm config get registry', { encoding: 'utf8' })
+  .trim()
+  .replace(/^https?:/, '');
+writeFileSync(join(options.cwd, '.npmrc'), `${registry.replace(/\/?$/, '/')}:_authToken=\${NPM_TOKEN}\n`);
+run('npm', ['publish', '--provenance', '--access', 'public', ...process.argv.slice(2)], options);
