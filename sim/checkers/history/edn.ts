@@ -3,6 +3,7 @@
  * before what does not count, records with their tag, sets. JSON is read as EDN whose colons are white space, so that both keep to the same
  * bounds, and whatever reads one reads the other.
  */
+import { compareStrings } from '../../../core/base/bytes.ts';
 import { nestingMax } from '../../../core/limits.ts';
 import { endOfString } from '../../../sim/trace/outside.ts';
 import { excerpt, HistoryFormatError } from './file_reading.ts';
@@ -21,12 +22,31 @@ export function asWritten(value: Edn): string {
   return `[${(value as readonly Edn[]).map(asWritten).join(' ')}]`;
 }
 
-/** As a name: of a key, of a value that is only compared. */
+/** The arrays that were written as sets. */
+const sets = new WeakSet<object>();
+
+/** As a name, such as that of a key: a text is its letters. */
 export function textOf(value: Edn): string {
+  return value !== null && typeof value === 'object' && 'text' in value ? value.text : identityOf(value);
+}
+
+/** The same for equal values and for no others: maps and sets have no order, and "1" is not 1. */
+export function identityOf(value: Edn): string {
   if (value === null || typeof value !== 'object') return String(value);
-  if ('text' in value) return value.text;
-  const parts: readonly Edn[] = [...value];
-  return parts.map((part) => (part === null ? '' : textOf(part))).join(',');
+  if ('text' in value)
+    return /^[a-z][\w.-]*$/i.test(value.text) && !/^(?:null|true|false)$/.test(value.text)
+      ? value.text
+      : JSON.stringify(value.text);
+  if (value instanceof Map) {
+    const pairs = [...(value as ReadonlyMap<string, Edn>)].map(([key, each]) => `${key} ${identityOf(each)}`);
+    return `{${pairs.sort(compareStrings).join(', ')}}`;
+  }
+  const parts = (value as readonly Edn[]).map(identityOf);
+  return sets.has(value) ? `#{${parts.sort(compareStrings).join(' ')}}` : `[${parts.join(' ')}]`;
+}
+
+export function isVector(value: Edn | undefined): value is readonly Edn[] {
+  return Array.isArray(value) && !sets.has(value);
 }
 
 /** Reads one value. Throws HistoryFormatError. */
@@ -275,8 +295,10 @@ class EdnReader {
   private tagged(): Edn {
     // `##Inf`
     if (this.text.startsWith('##', this.at)) return this.atom();
-    if (this.match(tag) === '#' && this.text[this.at] === '{') return this.items('}');
-    return this.value();
+    if (this.match(tag) !== '#' || this.text[this.at] !== '{') return this.value();
+    const items = this.items('}');
+    sets.add(items);
+    return items;
   }
 
   private string(): { text: string } {

@@ -9,7 +9,7 @@
  * `ok` means that it happened, and the value is what was seen; `fail` says only that it did not happen; `info` that nobody knows. What a history
  * is about is told by its verbs (`:f`), each workload being one record of the table below.
  */
-import { asWritten, type Edn, parseEdnValues, textOf, visitEdn } from './edn.ts';
+import { asWritten, type Edn, identityOf, isVector, parseEdnValues, textOf, visitEdn } from './edn.ts';
 import { excerpt, HistoryFormatError, LogPairing } from './file_reading.ts';
 import type {
   Call,
@@ -252,6 +252,8 @@ function isOfParts(operations: readonly JepsenOperation[]): boolean {
 
 /** Who reads is shown all that was written: rows of a table, not the value of a register. */
 function isOfAll(operations: readonly JepsenOperation[]): boolean {
+  if (operations.some(({ input }) => input.kind === 'write' && Array.isArray(input.value) && !isTuple(input)))
+    return false;
   return operations.some(
     ({ input, outcome }) =>
       input.value === null &&
@@ -311,63 +313,76 @@ export const jepsenRegister = 'register';
 /** A tuple [key value] (jepsen.independent); a cas is one if its second part is a pair. */
 function isTuple({ kind, key, value }: Asked): boolean {
   return (
-    key === undefined &&
-    Array.isArray(value) &&
-    value.length === 2 &&
-    (kind !== 'cas' || Array.isArray(value[1]))
+    key === undefined && isVector(value) && value.length === 2 && (kind !== 'cas' || Array.isArray(value[1]))
   );
 }
 
-/** A value alone, or the second part of [version value], as in Jepsen's test of etcd. */
-function registerValue(value: Edn): { readonly value: string | null; readonly version?: number } {
-  if (!Array.isArray(value)) return { value: value === null ? null : textOf(value) };
-  const [version, own = null] = value as readonly Edn[];
-  const text = own === null ? null : textOf(own);
-  return typeof version === 'number' ? { value: text, version } : { value: text };
-}
-
-/** Registers, by key. Throws HistoryFormatError. */
+/**
+ * Registers, by key. A pair may be three things, and only the whole history tells which:
+ *
+ *     [key value]        where all that is asked is one, reads too: [key nil]
+ *     [version value]    as in Jepsen's test of etcd, which writes [nil value]
+ *     a value            where other vectors are written
+ *
+ * Throws HistoryFormatError.
+ */
 export function registersOf({ operations }: JepsenHistory): KvOperation[] {
+  const isKeyed = operations.every(({ input }) => isTuple(input));
+  const own = (value: Edn): Edn => (isKeyed && isVector(value) ? (value[1] ?? null) : value);
+  const mayHaveVersions = !operations.some(({ input }) => {
+    const written = own(input.value);
+    return input.kind === 'write' && isVector(written) && (written.length !== 2 || written[0] !== null);
+  });
   return operations.map((operation) => {
     const { input, outcome } = operation;
-    const isKeyed = isTuple(input);
-    const [first, second] = (isKeyed ? input.value : [input.key, input.value]) as [Edn | undefined, Edn];
-    const key = first === undefined ? jepsenRegister : textOf(first);
-    const asked = registerInput(Math.floor(operation.callNs), input.kind, key, second);
+    const name = isKeyed ? (input.value as readonly Edn[])[0] : input.key;
+    const key = name === undefined ? jepsenRegister : textOf(name);
+    const asked = registerInput(
+      Math.floor(operation.callNs),
+      input.kind,
+      key,
+      own(input.value),
+      mayHaveVersions,
+    );
     if (outcome.status !== 'ok') return { ...operation, input: asked, outcome };
-    const seen = isKeyed && Array.isArray(outcome.output) ? (outcome.output[1] as Edn) : outcome.output;
-    return { ...operation, input: asked, outcome: { status: 'ok', output: registerOutput(asked, seen) } };
+    const output = registerOutput(asked, own(outcome.output), mayHaveVersions);
+    return { ...operation, input: asked, outcome: { status: 'ok', output } };
   });
 }
 
-function registerInput(line: number, f: string, key: string, value: Edn): KvInput {
+function registerValue(value: Edn, mayHaveVersions: boolean): string | null {
+  const own = mayHaveVersions && isVector(value) ? (value[1] ?? null) : value;
+  return own === null ? null : identityOf(own);
+}
+
+function registerInput(line: number, f: string, key: string, value: Edn, mayHaveVersions: boolean): KvInput {
   if (f === 'read') return { kind: 'get', key };
   if (f === 'write') {
-    const written = registerValue(value).value;
+    const written = registerValue(value, mayHaveVersions);
     if (written === null) throw new HistoryFormatError(line, 'a value to write', 'nil');
     return { kind: 'put', key, value: written };
   }
-  const pair = Array.isArray(value) && Array.isArray(value[1]) ? (value[1] as readonly Edn[]) : value;
-  if (!Array.isArray(pair) || pair.length !== 2)
+  const pair = mayHaveVersions && isVector(value) && isVector(value[1]) ? value[1] : value;
+  if (!isVector(pair) || pair.length !== 2)
     throw new HistoryFormatError(line, ':value [OLD NEW]', excerpt(asWritten(value)));
-  const [old, next] = pair as unknown as readonly [Edn, Edn];
+  const [old, next] = pair as readonly [Edn, Edn];
   return {
     kind: 'compareAndSwap',
     key,
-    expected: { value: old === null ? null : textOf(old) },
-    value: textOf(next),
+    expected: { value: registerValue(old, false) },
+    value: identityOf(next),
   };
 }
 
 /** A version is to one key what a revision is to the store. */
-function registerOutput({ kind }: KvInput, seen: Edn): KvOutput {
+function registerOutput({ kind }: KvInput, seen: Edn, mayHaveVersions: boolean): KvOutput {
+  const [version, rest] = mayHaveVersions && isVector(seen) ? seen : [];
   if (kind === 'get') {
-    const { value, version } = registerValue(seen);
-    return { kind, value, ...(version === undefined ? {} : { modRevision: version, revision: version }) };
+    const versions = typeof version === 'number' ? { modRevision: version, revision: version } : {};
+    return { kind, value: registerValue(seen, mayHaveVersions), ...versions };
   }
-  const [version, rest] = Array.isArray(seen) ? (seen as readonly Edn[]) : [];
   // [old new] is no version and its value.
-  const isTold = typeof version === 'number' && (kind === 'put' || Array.isArray(rest));
+  const isTold = typeof version === 'number' && (kind === 'put' || isVector(rest));
   const answer = isTold ? { revision: version } : {};
   return kind === 'compareAndSwap' ? { kind, succeeded: true, ...answer } : { kind: 'put', ...answer };
 }

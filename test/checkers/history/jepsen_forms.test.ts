@@ -115,3 +115,25 @@ describe("Porcupine's logs", () => {
     expect(judge([...lines, event(1, 'ok', 'get', '"y"')]).verdict).toBe('violation');
   });
 });
+
+it.each([
+  ['{:a 1 :b 2 :c 3}', '{:c 3 :b 2 :a 1}', 'linearizable'],
+  ['{:a 1 :b 2}', '{:a 2 :b 1}', 'violation'],
+  ['#{1 2}', '#{2 1}', 'linearizable'],
+  ['#{1 2 3}', '#{3 2 1}', 'linearizable'],
+  ['[1 2]', '[1 2]', 'linearizable'],
+  ['[1 2]', '[3 2]', 'violation'],
+  ['[1 2 3]', '[1 2 3]', 'linearizable'],
+  ['[1 2 3]', '[3 2 1]', 'violation'],
+  ['[[1] 2 3]', '[1 [2] 3]', 'violation'],
+  ['1', '"1"', 'violation'],
+  [':a', '":a"', 'violation'],
+])('a register that was given %s and shows %s: %s', (written, read, verdict) => {
+  const lines = [
+    `:invoke :f :write :value ${written}`,
+    `:ok :f :write :value ${written}`,
+    ':invoke :f :read :value nil',
+    `:ok :f :read :value ${read}`,
+  ];
+  expect(judge(lines.map((event) => `{:process 0 :type ${event}}`)).verdict).toBe(verdict);
+});
