@@ -45,6 +45,7 @@ import { historyTimeline } from './history_timeline.ts';
 import { brokenBy, exitCodes, failureReason, UsageError } from './mistakes.ts';
 import { readOpened, standardInput } from './opened_file.ts';
 import { execute } from './run.ts';
+import { differenceLines } from './run_files.ts';
 import { timelinePage } from './run_files.ts';
 import { flagDurationMs, runChoice, runFlags, scenarioChosen } from './which_run.ts';
 
@@ -348,8 +349,9 @@ function checkDeterminism(args: readonly string[], parsed: Parsed): number {
   const { scenario } = chosen;
   const choice = runChoice(parsed);
   const json = parsed.values['json'] === true;
-  const first = execute({ ...chosen, ...choice }, !json).file.info;
-  const second = execute({ ...chosen, ...choice }, !json).file.info;
+  const one = execute({ ...chosen, ...choice }, !json).file;
+  const two = execute({ ...chosen, ...choice }, !json).file;
+  const [first, second] = [one.info, two.info];
   const third = digestInNewProcess(args);
   const digests = { first: first.digest, second: second.digest, newProcess: third };
   const same = first.digest === second.digest && first.digest === third;
@@ -363,6 +365,7 @@ function checkDeterminism(args: readonly string[], parsed: Parsed): number {
     print(`  first run    ${digests.first}`);
     print(`  second run   ${digests.second}`);
     print(`  new process  ${digests.newProcess}`);
+    if (first.digest !== second.digest) for (const line of differenceLines(one, two)) print(`  ${line}`);
   }
   return same ? exitCodes.passed : exitCodes.violation;
 }

@@ -16,6 +16,7 @@ import type { SystemScenario } from '../../sim/system/port.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import type { CheckResult, RunSummary, Violation } from '../../sim/trace/run_info.ts';
 import { anySystem, runScenario } from '../any_run.ts';
+import { findScenario } from '../catalogue.ts';
 import { UsageError } from './mistakes.ts';
 import { differenceLines, readRunFile, writeRunFiles, type WrittenFiles } from './run_files.ts';
 import { callerOf, runnable, type SimTest, simTestOf } from './sim_test.ts';
@@ -69,6 +70,8 @@ export interface ShrunkRun extends Run {
 
 /** Runs a scenario from a seed, and judges it. Throws where the scenario or an option is wrong, with the field or the line. */
 export function run(scenario: Runnable, options: RunOptions = {}): Run {
+  if (typeof options !== 'object')
+    throw new UsageError(`expected options such as { seed: 7 }, found ${String(options)}.`);
   const request = { ...chosen(scenario, callerOf(run).file), ...choiceOf(options) };
   return resultOf(runScenario(request), request, {});
 }
@@ -168,6 +171,10 @@ function madeOf(recorded: Run | string, scenario: Runnable | undefined, caller: 
   const file = readRunFile(recorded);
   if (file.info.options.imported !== undefined)
     throw new UsageError(`${recorded} was recorded on members' directories: use the command, with --import.`);
+  if (scenario === undefined && findScenario(file.info.scenario) === undefined)
+    throw new UsageError(
+      `${recorded} was recorded with a scenario of your own, ${file.info.scenario}: give that, too.`,
+    );
   const request =
     scenario === undefined
       ? requestOf(file.info, recorded, [])

@@ -3,7 +3,7 @@
  * mistake in it is told as a sentence that names the field. Its checksum goes into the trace: only the same file gives the same run.
  */
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { url as inspectorUrl } from 'node:inspector';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
@@ -24,7 +24,7 @@ import type { ScenarioSource } from '../../sim/trace/run_info.ts';
 import { type Script, strictly } from '../../sim/world/script.ts';
 import { isOwnSystem } from '../any_run.ts';
 import { catalogue } from '../catalogue.ts';
-import { failureReason, UsageError } from './mistakes.ts';
+import { failureReason, hintFor, UsageError } from './mistakes.ts';
 
 export interface LoadedScenario {
   readonly scenario: Scenario;
@@ -75,7 +75,7 @@ export function scenarioIn(path: string, module: string): Scenario {
   const fault = checkScenario(exported);
   if (fault !== null) {
     const field = /`(\w+)`/.exec(fault)?.[1];
-    const place = field === undefined ? path : firstLine(path, new RegExp(`\\b${field} *[:(]`));
+    const place = field === undefined ? path : placeOfField(path, field);
     throw new UsageError(`${place}: expected its default export to be a Scenario: ${fault}`);
   }
   const scenario = exported as Scenario;
@@ -90,10 +90,13 @@ export function scenarioIn(path: string, module: string): Scenario {
 
 /** `path:12`, for the first line of the file that matches; the path alone if none does. */
 function firstLine(path: string, pattern: RegExp): string {
-  const index = readFileSync(path, 'utf8')
-    .split('\n')
-    .findIndex((line) => pattern.test(line));
+  const lines = existsSync(path) ? readFileSync(path, 'utf8').split('\n') : [];
+  const index = lines.findIndex((line) => pattern.test(line));
   return index < 0 ? path : `${path}:${index + 1}`;
+}
+
+function placeOfField(path: string, name: string): string {
+  return firstLine(path, new RegExp(`\\b${name.replaceAll(/\W/g, '.')} *[:(]`));
 }
 
 /** The watchdog looks once a second. */
@@ -201,6 +204,7 @@ const mistakes = new Set(['StoryError', 'ScriptError', 'DeterminismError', 'Mode
  * The same scenario; what its code throws is told with its place in the file, not as if detcd had broken. `path`: as the person named it.
  */
 export function withLines(path: string, scenario: Scenario): Scenario {
+  refuseUnknownFields(path, scenario);
   const called = <Result>(work: () => Result): Result => {
     try {
       return work();
@@ -221,7 +225,19 @@ export function withLines(path: string, scenario: Scenario): Scenario {
       names.flatMap((name) => {
         const own: unknown = Reflect.get(holder, name);
         return typeof own === 'function'
-          ? [[name, (...args: unknown[]): unknown => called(() => own.apply(holder, args))]]
+          ? [
+              [
+                name,
+                (...args: unknown[]) =>
+                  sound(
+                    path,
+                    name,
+                    called(() => own.apply(holder, args)),
+                    holder,
+                    args,
+                  ),
+              ],
+            ]
           : [];
       }),
     );
@@ -236,7 +252,13 @@ export function withLines(path: string, scenario: Scenario): Scenario {
       ),
     nemesis: (story) => script(() => strictly(story, (own) => scenario.nemesis(own))),
     judge: (observed) => [
-      ...called(() => scenario.judge?.(observed) ?? []),
+      ...(sound(
+        path,
+        'judge',
+        called(() => scenario.judge?.(observed) ?? []),
+        scenario,
+        [],
+      ) as ScenarioCheck[]),
       ...idleClients(scenario, observed),
     ],
     ...told(scenario, ['invariant', 'atEnd']),
@@ -246,6 +268,60 @@ export function withLines(path: string, scenario: Scenario): Scenario {
       return when === undefined ? each : { ...each, when: (...seen) => called(() => when.apply(each, seen)) };
     }),
   };
+}
+
+const fieldsOfAll =
+  'name sentence members membersMin clients durationMs spares links workload nemesis sometimes windDownMs judge';
+const fieldsOfEtcd = `${fieldsOfAll} strikes sparesTakeOver member knobs`.split(' ');
+const fieldsOfSystems = `${fieldsOfAll} program model consistency describe invariant atEnd`.split(' ');
+
+/** A check under a mistaken name would never be asked. */
+function refuseUnknownFields(path: string, scenario: Scenario): void {
+  const known = isOwnSystem(scenario) ? fieldsOfSystems : fieldsOfEtcd;
+  const unknown = Object.keys(scenario).find((name) => !known.includes(name));
+  if (unknown === undefined) return;
+  const hint = hintFor(unknown, known, `There are ${known.join(', ')}.`);
+  throw new UsageError(`${placeOfField(path, unknown)}: a scenario has no \`${unknown}\`. ${hint}`);
+}
+
+/** What a person's function has returned, if it can be meant. Anything is a state to a search, so a mistaken `step` would explain every history. */
+function sound(
+  path: string,
+  name: string,
+  result: unknown,
+  holder: object,
+  args: readonly unknown[],
+): unknown {
+  const refuse = (expected: string): never => {
+    const found = types.isPromise(result) ? 'a Promise' : inspect(result, { breakLength: Infinity });
+    throw new UsageError(
+      `${placeOfField(path, name)}: expected \`${name}\` to return ${expected}, found ${found}.`,
+    );
+  };
+  if (name === 'invariant' || name === 'atEnd')
+    return typeof result === 'string'
+      ? result
+      : (result ?? null) === null
+        ? null
+        : refuse('a sentence, or null if all is well');
+  if (name === 'judge' && !(Array.isArray(result) && result.every(isCheck)))
+    refuse('a list of { name, guarantee, detail, violations: [{ sentence, atNs }] }');
+  if (name !== 'step') return result;
+  const { initial } = holder as { readonly initial?: unknown };
+  // They are states where the object begins with their like, or was given them.
+  const isForgotten = result === undefined && initial !== undefined;
+  const isNo =
+    result === false && typeof initial !== 'boolean' && !/\bfalse\b/.test(inspect(args, { depth: null }));
+  return isForgotten || isNo || types.isPromise(result) ? refuse('the next state, or `impossible`') : result;
+}
+
+function isCheck(check: Partial<ScenarioCheck> | null): boolean {
+  const violations: unknown = check?.violations;
+  return (
+    typeof check?.name === 'string' &&
+    Array.isArray(violations) &&
+    violations.every((each) => typeof each?.sentence === 'string')
+  );
 }
 
 /** A script of the person's own that is called without `yield*` leaves no other sign. A workload that takes no client means to do nothing. */
@@ -289,9 +365,14 @@ function errorWithLine(path: string, error: unknown): unknown {
   const frames = (error.stack ?? '').split('\n').flatMap((line) => placeOfFrame(line) ?? []);
   // The person's files: this one, and those that it imports.
   const own = frames.find(
-    ({ file }) => isAbsolute(file) && !ownCode.some((folder) => file.startsWith(folder)),
+    ({ file }) =>
+      isAbsolute(file) &&
+      !file.includes('node_modules') &&
+      !ownCode.some((folder) => file.startsWith(folder)),
   );
-  if ((own === undefined || own !== frames[0]) && !mistakes.has(error.name)) return error;
+  // A recipe stumbles over a wrong argument far from where it was given.
+  const isOwn = own !== undefined && (own === frames[0] || error.name === 'TypeError');
+  if (!isOwn && !mistakes.has(error.name)) return error;
   const file = own === undefined || own.file === resolve(path) ? path : relative('.', own.file);
   const what = mistakes.has(error.name) ? error.message : `${error.name}: ${error.message}`;
   const mistake = new UsageError(`${file}${own === undefined ? '' : `:${own.place}`}: ${what}`);
@@ -299,6 +380,6 @@ function errorWithLine(path: string, error: unknown): unknown {
   return mistake;
 }
 
-const ownCode = ['dist/', 'core/', 'sim/', 'scenarios/', 'node_modules/'].map((folder) =>
+const ownCode = ['dist/', 'core/', 'sim/', 'scenarios/'].map((folder) =>
   fileURLToPath(new URL(folder, packageRoot)),
 );

@@ -84,14 +84,19 @@ export type Declare = (name: string, timeoutMs: number, body: (testPath?: string
 const neverMs = 2 ** 31 - 1;
 
 export function simTestOf(runner: RunnerName, declare: Declare): SimTest {
-  return function simTest(name: string, options: SimTestOptions, scenario: object = options): void {
+  return function simTest(name: string, options: SimTestOptions, given?: object): void {
+    const scenario = given ?? options;
     const fault = isPrograms(scenario) ? null : checkScenario(scenario);
     if (fault !== null) throw new TypeError(`simTest('${name}'): expected a Scenario: ${fault}`);
     if (!Number.isInteger(options.seeds) || options.seeds < 0) {
       throw new TypeError(
-        `simTest('${name}'): expected \`seeds\` to be a whole number, found ${options.seeds}`,
+        `simTest('${name}'): expected \`seeds\` to be a whole number, found ${JSON.stringify(options.seeds)}`,
       );
     }
+    if (options.finds !== undefined && typeof options.finds.test !== 'function')
+      throw new TypeError(
+        `simTest('${name}'): expected \`finds\` to be a regular expression, such as /came twice/`,
+      );
     const timeoutMs = options.timeoutMs ?? msPerSeed * (options.seeds + 10);
     const { frame, file } = callerOf(simTest);
     declare(

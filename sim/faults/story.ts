@@ -107,6 +107,10 @@ export class Story extends WithVerbs implements Nemesis {
   /** The member, if the run has it: says to a story's author what is wrong with a number, before the world stumbles over it. */
   private checked(member: number): number {
     if (isUpTo(member, machinesIn(this.sizes))) return member;
+    if (typeof member === 'string')
+      throw new StoryError(
+        `expected the number of a machine, found "${String(member)}": of a program that is story.machine(name)`,
+      );
     const none = member === 0 ? '; leader() and untilLeader() give 0 when nobody leads' : '';
     throw new StoryError(`there is no member ${String(member)}: ${membersText(this.sizes)}${none}`);
   }

@@ -113,7 +113,10 @@ const programsFields: Fields = {
   durationMs: whole(1, durationMsMax),
   settleMs: whole(0, durationMsMax),
   story: plain('a function* that waits by yield*'),
-  check: plain('a function that is not async'),
+  check: [
+    'a plain function, neither async nor function*',
+    (value) => typeof value === 'function' && value[Symbol.toStringTag] === undefined,
+  ],
   absent: texts,
 };
 
@@ -421,7 +424,10 @@ function checked(
   try {
     findings = ([check({ ...rest, notes })] as Loose[]).flat(Infinity);
   } catch (error) {
-    findings = [error instanceof Error ? `${error.message}${placeOf(error)}` : inspect(error)];
+    findings = [
+      (error as Loose)?.finding ??
+        (error instanceof Error ? `${error.message}${placeOf(error)}` : inspect(error)),
+    ];
   }
   const found = findings.flatMap((finding): Found[] => {
     if (finding instanceof Promise)

@@ -466,9 +466,30 @@ function undiciOf(process: NodeProcess): Loose {
   return modulesOf.get(process)?.module(requireReal.resolve('undici/index-fetch.js')).exports;
 }
 
+/** Node stamps events and files by a clock that it keeps to itself. An event gets its time when it is first asked for it. */
+function stampWithMachinesTime(): void {
+  const stamps = new WeakMap<object, number>();
+  Object.defineProperty(Event.prototype, 'timeStamp', {
+    get(this: object) {
+      if (!stamps.has(this)) stamps.set(this, currentOrNone()?.uptimeMs ?? 0);
+      return stamps.get(this);
+    },
+  });
+  realm.File = new Proxy(realm.File, {
+    construct: (Real, [parts, name, options], target) =>
+      Reflect.construct(
+        Real,
+        [parts, name, { ...options, lastModified: options?.lastModified ?? Date.now() }],
+        target,
+      ),
+  });
+}
+
 /** Returns what undoes, between two runs, what programs commonly set for all. */
 export function installGlobals(): () => void {
   realm.BroadcastChannel = refusal('BroadcastChannel');
+  realm.Atomics.waitAsync = refusal('Atomics.waitAsync', 'wait with a timer');
+  stampWithMachinesTime();
   for (const name of ['process', 'console', 'global', 'globalThis']) separate(name);
   for (const name of ['fetch', 'Headers', 'Request', 'Response', 'FormData', 'WebSocket'])
     if (name in realm) separate(name, () => currentOrNone()?.own(undiciOf)?.[name]);

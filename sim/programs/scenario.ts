@@ -89,16 +89,24 @@ export function isPrograms(value: unknown): value is Programs {
   return typeof value === 'object' && value !== null && 'machines' in value;
 }
 
-/** Wrong if a value comes twice. */
-export function unique(values: readonly unknown[]): Finding {
+/** Throws if a value comes twice, as `expect` would: so it counts whether or not a check returns it. */
+export function unique(values: readonly unknown[]): void {
   const seen = new Set<string>();
   for (const about of values) {
-    if (about === undefined) return 'unique was given undefined: do the notes have that field?';
+    if (about === undefined) throw new Error('unique was given undefined: do the notes have that field?');
+    if (
+      typeof about === 'object' &&
+      about !== null &&
+      'atMs' in about &&
+      'machine' in about &&
+      'text' in about
+    )
+      throw new Error('unique was given whole notes, which all differ: give it one field of each');
     const text = JSON.stringify(about);
-    if (seen.has(text)) return { sentence: `${text} came twice`, about };
+    const sentence = `${text} came twice`;
+    if (seen.has(text)) throw Object.assign(new Error(sentence), { finding: { sentence, about } });
     seen.add(text);
   }
-  return null;
 }
 
 /** Each seed has its own choice of kinds. One or two troubles are under way at a time, and each is undone. */

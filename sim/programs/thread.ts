@@ -9,6 +9,7 @@ import { Channel } from './channel.ts';
 import { compiled, installGlobals } from './modules.ts';
 import { currentOrNone, type Loose, placeOf, takeTurns, type Turn } from './process.ts';
 import { type Author, type BuiltIn, type Plan, ProgramRun } from './run.ts';
+import { ProgramsError } from './scenario.ts';
 import { installSockets } from './sockets.ts';
 
 function methodsOf(channel: Channel<Author>, builtIn: BuiltIn, resetGlobals: () => void) {
@@ -16,7 +17,15 @@ function methodsOf(channel: Channel<Author>, builtIn: BuiltIn, resetGlobals: () 
   const taking = <Result>(turns: Generator<Turn, Result>) => takeTurns(turns, () => channel.showLife());
   const { open, url, waitForDebugger } = inspector;
   return {
-    compile: (file: string): void => void compiled(file),
+    compile(file: string): void {
+      try {
+        compiled(file);
+      } catch (error) {
+        if (!(error instanceof SyntaxError)) throw error;
+        // Its stack begins with the place.
+        throw new ProgramsError(`${error.stack?.split('\n')[0] ?? file}: ${error.message}`);
+      }
+    },
     /** Returns where a debugger can attach. */
     openInspector: (port: number): string | undefined => url() ?? (open(port), url()),
     waitForDebugger,

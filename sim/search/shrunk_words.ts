@@ -40,12 +40,18 @@ function callLine({ atNs, client, words }: LoadCall): string {
   return `at ${shortMoment(atNs)}  ${client}: ${words}`;
 }
 
+/** Of etcd's calls their first word; requests to other systems are data, of which one field may say what they are. */
+function verbOf(words: string): string {
+  if (!/^[[{]/.test(words)) return /^(?:(?:user|role|auth) )?\S+/.exec(words)?.[0] ?? '';
+  return /"(?:f|op|type|kind)": ?"([^"]+)"/.exec(words)?.[1] ?? 'asks';
+}
+
 /** `c2, all the time: put 20 times, watch 3 times`. */
 function countedByClient(calls: readonly LoadCall[]): string[] {
   const byClient = new Map<string, Map<string, number>>();
   for (const { client, words } of calls) {
     const counts = byClient.get(client) ?? new Map<string, number>();
-    const what = /^(?:(?:user|role|auth) )?\S+/.exec(words)?.[0] ?? '';
+    const what = verbOf(words);
     byClient.set(client, counts.set(what, (counts.get(what) ?? 0) + 1));
   }
   return [...byClient]

@@ -222,7 +222,9 @@ function programOf(value: unknown): Program {
 }
 
 function bytesOf(content: Uint8Array | string): Uint8Array {
-  return typeof content === 'string' ? toBytes(fromText(content)) : content;
+  if (typeof content === 'string') return toBytes(fromText(content));
+  if (ArrayBuffer.isView(content)) return content;
+  throw new ProgramError(`a file takes text or bytes, got a value of type ${typeof content}`);
 }
 
 export function filesOn(disk: Disk, callback: (then: Callback) => Token): Files {

@@ -21,7 +21,7 @@ export type Data = unknown;
 export interface Program {
   /** Another machine has sent something. It may come late, twice, in another order, or never. */
   onMessage?(message: Data, from: number): void;
-  /** A client asks for something. `answer` may be called at once, later, or never; from its second call on it does nothing. */
+  /** A client asks for something. `answer` may be called at once, later, or never; from its second call on it does nothing. A model gets undefined as null. */
   onRequest?(request: Data, answer: (response: Data) => void, client: number): void;
 }
 

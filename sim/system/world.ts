@@ -247,6 +247,9 @@ export class SystemWorld extends AnyWorld {
       throw new ProgramError(
         `ask: there is no member ${String(member)}; they are ${this.members.join(', ')}`,
       );
+    for (const name in options)
+      if (name !== 'timeoutMs' && name !== 'judged')
+        throw new ProgramError(`ask: there is no option ${name}; there are timeoutMs and judged`);
     const payload = copied(request, 'a request');
     const { trace, scheduler } = this;
     const operation = this.operationCount++;
@@ -258,9 +261,10 @@ export class SystemWorld extends AnyWorld {
     const judged = options.judged ?? true;
     const record = (answer: Answer, isOver: boolean): void => {
       const returned = isOver ? { returnNs: scheduler.nowNs, returnSequence: this.sequence++ } : {};
+      // To a model undefined means that nobody heard the answer, which excuses anything.
       const outcome =
         answer.status === 'ok'
-          ? { status: 'ok' as const, output: copied(answer.answer) }
+          ? { status: 'ok' as const, output: copied(answer.answer) ?? null }
           : { status: answer.status === 'refused' ? ('fail' as const) : ('unknown' as const) };
       const whole = {
         id: operation,

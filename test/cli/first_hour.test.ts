@@ -3,7 +3,9 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import type { Scenario } from '../../scenarios/api.ts';
 import { runSimTest } from '../../scenarios/cli/sim_test.ts';
-import { project } from '../programs/project.ts';
+import { hosted } from '../../sim/programs/host.ts';
+import { type Programs, unique } from '../../sim/programs/scenario.ts';
+import { project, simulated } from '../programs/project.ts';
 import { detcdHere } from './run_here.ts';
 
 const usual =
@@ -62,4 +64,51 @@ it('a test tells them, too', async () => {
   await expect(runSimTest('a', { seeds: 1 }, scenario, join(project({}), 'a.test.ts'))).rejects.toThrow(
     /first_hour\.test\.ts:\d+:\d+: put\(...\) does nothing without yield\*/,
   );
+});
+
+/** A store that forgets, whose model is right. */
+const forgetful = (more: string): string => `const no = Symbol.for('detcd: impossible');
+  const step = (now, { value }, answer) => value ?? (answer === undefined || answer === now ? now : no);
+  export default { ${usual}, program: () => ({ onRequest: (_, answer) => answer(undefined) }), model: { initial: null, step },
+    *workload(client) { yield* client.sleep(50); yield* client.ask(1, { value: 1 }); yield* client.ask(1, {}); }, durationMs: 1000,
+    ${more} }`;
+
+it.each([
+  ['', 'VIOLATED  linearizability'],
+  [
+    'model: { initial: null, step: async () => null }',
+    'a.mjs:5: expected `step` to return the next state, or `impossible`, found a Promise',
+  ],
+  ['model: { initial: null, step: () => {} }', 'found undefined'],
+  ['model: { initial: null, step: (now, { value }, answer) => value ?? answer === now }', 'found false'],
+  ["invariants: () => 'bad'", 'a.mjs:5: a scenario has no `invariants`. Did you mean invariant?'],
+  ['invariant: () => true', 'expected `invariant` to return a sentence, or null'],
+  ['async atEnd() {}', 'found a Promise'],
+  ["judge: () => [{ name: 'a', violations: ['bad'] }]", 'expected `judge` to return a list of'],
+  ['*workload(client) { yield* client.ask(1, {}, { timeout: 5 }); }', 'there is no option timeout'],
+  ["program: ({ disk }) => disk.write('a', { a: 1 })", 'a file takes text or bytes'],
+])('a system of one’s own with %s', (more, sentence) => {
+  const { code, out, err } = ran(forgetful(more));
+  expect([code === 0, out + err]).toEqual([false, expect.stringContaining(sentence)]);
+});
+
+it('a check of programs that could not fail, does', () => {
+  const twice = { 'a.js': "console.log('did', { n: 1 }); console.log('did', { n: 1 });" };
+  const red = (check: NonNullable<Programs['check']>): string => simulated(twice, { check }).red.join();
+  expect(
+    red(({ notes }) => {
+      unique(notes('did').map(({ n }) => n));
+    }),
+  ).toContain('1 came twice');
+  expect(red(({ notes }) => unique(notes('did')))).toContain('whole notes');
+  expect(() => hosted({ machines: { a: { program: 'a.js' } }, *check() {} } as never, 'a.ts')).toThrow(
+    'nor function*',
+  );
+});
+
+it('a program with a syntax error is told with its line; what Node stamps has the machine’s time', () => {
+  expect(() => simulated({ 'a.cjs': '\nlet = = 1' })).toThrow(/a\.cjs:2: Unexpected token/);
+  const stamps =
+    "console.log(new File([], 'a').lastModified - Date.now(), new Event('a').timeStamp - performance.now())";
+  expect(simulated({ 'a.js': stamps }).said).toEqual(['0 0']);
 });

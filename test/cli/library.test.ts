@@ -36,7 +36,7 @@ it('a failed run is shrunk, saved and replayed', () => {
   const { trace } = failed.save(project({}));
   expect(replay(trace, mine).differences).toEqual([]);
   expect(replay(trace, { ...mine, links: { lossPer10k: 5000 } }).differences[0]).toMatch(/^first difference/);
-  expect(() => replay(join(trace, '..'))).toThrow('there is no scenario "mine"');
+  expect(() => replay(join(trace, '..'))).toThrow('a scenario of your own, mine');
 });
 
 it('what is wrong with a call is told', () => {
