@@ -3,6 +3,7 @@ import { nodeId } from '../../core/base/ids.ts';
 import { bytes, endOfKeys, prefixRange } from '../../core/client/keys.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import type { Scenario, Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { Story } from '../../sim/faults/story.ts';
 import type { LinkParameters } from '../../sim/world/network.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { disarmAlarms, noSpace } from '../workloads/space.ts';
@@ -41,6 +42,121 @@ export const emptyCluster: Scenario = {
   *nemesis() {},
   sometimes: [],
 };
+
+// --- from zero
+
+/** Nothing happens in them but what their story does. Messages are slow, and a member stands for election without asking first. */
+function fromZero(
+  name: string,
+  sentence: string,
+  [members, clients]: readonly [number, number],
+  tell: (story: Story, leader: number) => Script,
+): Scenario {
+  return {
+    name,
+    sentence,
+    members,
+    clients,
+    durationMs: 12_000,
+    links: { ...visibleLinks, delayMinNs: 35 * nsPerMs },
+    member: { preVote: false },
+    knobs: { clientTimeoutMs: 1500 },
+    *workload() {},
+    *nemesis(story) {
+      const leader = yield* story.untilLeader();
+      yield* story.sleep(1000);
+      yield* tell(story, leader);
+    },
+    sometimes: [],
+  };
+}
+
+function* putX(story: Story, value: number, via: number, client = 1, waitMs = 600): Script {
+  story.call(client, { kind: 'put', key: 'x', value: String(value), via });
+  yield* story.sleep(waitMs);
+}
+
+const lessonsFromZero = [
+  fromZero(
+    'lesson-agree',
+    'A member is cut off and misses a put; it is asked for its own copy, then for what all agree on.',
+    [3, 2],
+    function* (story, leader) {
+      const [via = 1] = story.followers();
+      yield* putX(story, 1, leader, 1, 1000);
+      story.isolate(via);
+      yield* story.sleep(400);
+      yield* putX(story, 2, leader);
+      story.call(2, { kind: 'get', key: 'x', via, serializable: true });
+      yield* story.sleep(600);
+      story.call(2, { kind: 'get', key: 'x', via });
+    },
+  ),
+  fromZero('lesson-alone', 'The only member stores a key and crashes.', [1, 1], function* (story, leader) {
+    yield* putX(story, 1, leader);
+    story.crash(leader, 'keep');
+    yield* story.sleep(500);
+    story.call(1, { kind: 'get', key: 'x', via: leader });
+  }),
+  fromZero(
+    'lesson-one-dies',
+    'A follower crashes, misses a put, and comes back.',
+    [3, 1],
+    function* (story, leader) {
+      const [follower = 1] = story.followers();
+      yield* putX(story, 1, leader, 1, 1000);
+      story.crash(follower, 'keep');
+      yield* story.sleep(400);
+      yield* putX(story, 2, leader);
+      story.restart(follower);
+    },
+  ),
+  fromZero(
+    'lesson-leader',
+    'A leader is elected, gets a put by way of a follower, and crashes.',
+    [3, 1],
+    function* (story, leader) {
+      yield* putX(story, 1, story.followers()[0] ?? 1, 1, 1600);
+      story.crash(leader, 'keep');
+    },
+  ),
+  fromZero(
+    'lesson-term',
+    'A leader is paused, and goes on when there is another one.',
+    [3, 1],
+    function* (story, leader) {
+      yield* putX(story, 1, leader, 1, 1000);
+      // Else the messages that waited for it would end its term in the moment in which it goes on.
+      story.isolate(leader);
+      story.pause(leader);
+      yield* story.untilLeader(5000, leader);
+      yield* story.sleep(600);
+      story.resume(leader);
+      yield* story.sleep(250);
+      story.heal();
+    },
+  ),
+  fromZero(
+    'lesson-majority',
+    'Five members: two crash and come back; then the leader and one more are cut off from the other three.',
+    [5, 2],
+    function* (story, leader) {
+      const [near = 1, ...far] = story.followers();
+      for (const member of far.slice(1)) story.crash(member, 'keep');
+      yield* story.sleep(400);
+      yield* putX(story, 1, leader);
+      for (const member of far.slice(1)) story.restart(member);
+      yield* story.sleep(1200);
+      story.partition([leader, near], far);
+      yield* story.sleep(150);
+      yield* putX(story, 2, leader, 1, 1600);
+      yield* story.untilLeader(5000, leader);
+      yield* story.sleep(400);
+      yield* putX(story, 3, story.leader(), 2, 800);
+      story.heal();
+    },
+  ),
+];
 
 // --- election
 
@@ -359,6 +475,7 @@ const lessonQuotaAlarm: Scenario = {
 
 /** Small stories for lessons, each about one thing. Not of the catalogue: they look for nothing. */
 export const lessonScenarios: readonly Scenario[] = [
+  ...lessonsFromZero,
   lessonElection,
   lessonReplication,
   lessonSplitVote,

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { accessProblems } from './access.ts';
+import { axeViolations } from './axe.ts';
 import { describePage } from './page_stage.ts';
 
 const leader = '.ring-machines [aria-label*="leader"]';
@@ -34,12 +35,45 @@ describePage('the stage', (stage) => {
       0,
       false,
     ]);
+    // The scenario's sentence tells how the story ends.
+    expect(await page.locator('.run-name p').isVisible()).toBe(false);
     await page.keyboard.press('b');
     expect(await page.locator('.choice').nth(1).getAttribute('aria-pressed')).toBe('true');
     expect(await end()).toBeGreaterThan(before);
     expect((await page.locator('.lesson-next').boundingBox())?.y).toBeLessThan(650);
     await page.keyboard.press('PageDown');
     expect(page.url()).toContain('step=2');
+    await page.close();
+  });
+
+  it('takes a beginner to a majority with one key, and shows no word of the trade that was not explained', async () => {
+    const { page, errors } = await stage.browser.open(`${stage.home}#lesson=agree`, {
+      reducedMotion: 'reduce',
+    });
+    await page.setViewportSize({ width: 1280, height: 720 });
+    const unknown = /member|cluster|\blog\b|entr[yi]|commit|append|\back\b|seed|serializable|pre-vote/i;
+    const lessons = [
+      ['Why agree at all?', 4, /leader|follower|term|vote/],
+      ['One machine dies', 3, /leader|follower|term|vote/],
+      ['A leader', 3, /\bterm/],
+      ['A term', 2, /majority/],
+      ['A majority', 3, unknown],
+    ] as const;
+    for (const [title, steps, untold] of lessons) {
+      await page.getByRole('heading', { name: title, exact: true, level: 2 }).waitFor();
+      for (let turn = 0; turn < 2 * steps; turn++) {
+        await page.waitForSelector(turn % 2 === 0 ? '.choice:enabled' : '.lesson-answer');
+        await page.waitForSelector('.ring-machines circle');
+        const text = await page.locator('.run').innerText();
+        expect([unknown.exec(text)?.[0], untold.exec(text)?.[0]], text).toEqual([undefined, undefined]);
+        expect((await page.locator('.lesson-next').boundingBox())?.y).toBeLessThan(690);
+        await page.keyboard.press('PageDown');
+      }
+      if (title !== 'A majority') await page.keyboard.press('PageDown');
+    }
+    await page.waitForSelector('.lesson-home');
+    expect(await page.locator('.ring-machines [aria-label$="x = 3"]').count()).toBe(5);
+    expect([...(await accessProblems(page)), ...(await axeViolations(page)), ...errors]).toEqual([]);
     await page.close();
   });
 });

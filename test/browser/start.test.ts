@@ -37,7 +37,7 @@ describePage('the start page', (stage) => {
     expect(found).toBeLessThan(all);
     await page.locator('.door').first().click();
     await page.waitForSelector('.lesson-card');
-    expect(await page.locator('.lesson-card').count()).toBe(17);
+    expect(await page.locator('.lesson-card').count()).toBe(22);
     expect(await accessProblems(page)).toEqual([]);
     await page.close();
   });

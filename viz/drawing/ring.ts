@@ -4,15 +4,17 @@
  *     the arc around a follower   how long it has heard no leader: full when it stands for election, and after two seconds at the latest
  *     a slot of a log             dashed: only written; solid: on the disk; filled: committed. Its colour and number are its term
  *
+ * For beginners it is `Plain`: no logs, each machine with its copy of the one key, and only the words that they have been told.
+ *
  * It has no memory: any moment can be drawn after any other. Who moves through time: panels/stage.ts.
  */
 import { range, select, type Selection } from 'd3';
-import { Kind, roleNames } from '../../sim/trace/kinds.ts';
+import { argument, Kind, roleNames } from '../../sim/trace/kinds.ts';
 import type { Lane } from '../../sim/trace/run_info.ts';
 import { raftLogAt } from '../model/disk.ts';
-import { Role } from '../model/members.ts';
+import { memberStateAt, Role } from '../model/members.ts';
 import { Group, messageChip, messagesTouching, Outcome, typeOf, visibleEndNs } from '../model/messages.ts';
-import { firstEndingAfter } from '../model/operations.ts';
+import { firstEndingAfter, type Operation, Status } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { lowerBound } from '../model/trace.ts';
 import { alpha, groupColor, inkOn, type Palette, termColor } from './theme.ts';
@@ -31,10 +33,65 @@ const clientsShown = 6;
 const slots = 8;
 const silenceNsMax = 2e9;
 
+/** What a beginner knows of so far; each has those before it. */
+export type Plain = 'copies' | 'leaders' | 'terms';
+
+/** Who knows nothing of leaders is not shown how they are elected and how they stay. */
+export function isShown(group: number | undefined, plain: Plain | null): boolean {
+  return plain !== 'copies' || (group !== Group.vote && group !== Group.heartbeat);
+}
+
+const returnRevision = argument('return', 'revision');
+
+/** "x = 1": the last put that a member has applied right after an event, of those that were answered; '' for none. */
+export function copyAt(
+  { trace, lives, progress, operations }: RunModel,
+  lane: number,
+  event: number,
+): string {
+  const applies = progress.get(lane)?.applies.filter((each) => each <= event) ?? [];
+  // A member that starts again may apply once more what its store has already.
+  const revision = Math.max(
+    ...Array.from(
+      applies,
+      (each) => memberStateAt(trace, lives.get(lane), progress.get(lane), each).revision,
+    ),
+  );
+  for (let row = operations.length - 1; row >= 0; row--) {
+    const { words, status, returnEvent } = operations.at(row);
+    if (
+      words.startsWith('put ') &&
+      status === Status.ok &&
+      trace.arg(returnEvent, returnRevision) <= revision
+    )
+      return words.slice('put '.length);
+  }
+  return '';
+}
+
+/** What a client asks, for a beginner. */
+export function plainCall({ words }: Operation): string {
+  return words.replace(/^range (.*), serializable$/, 'get $1, quickly');
+}
+
+/** What it has heard. */
+export function plainAnswer({ status, words, result }: Operation): string {
+  if (status !== Status.ok) return 'no answer';
+  return words.startsWith('get ') ? `${words.slice('get '.length)} ${result}` : result;
+}
+
+interface RingView {
+  readonly palette: Palette;
+  /** The logs lie below the ring. */
+  readonly isUpright: boolean;
+  readonly plain: Plain | null;
+}
+
 export class Ring {
   private readonly root: Root;
   private readonly model: RunModel;
   private readonly palette: Palette;
+  private readonly plain: Plain | null;
   private readonly atNs: number;
   private readonly places = new Map<number, Point>();
   private readonly machines: readonly Lane[];
@@ -43,26 +100,37 @@ export class Ring {
   private readonly logsAt: Point | null;
   private readonly texts: Attributes[] = [];
 
-  /** `isUpright`: the logs lie below the ring. */
-  constructor(element: SVGSVGElement, model: RunModel, palette: Palette, atNs: number, isUpright: boolean) {
+  constructor(
+    element: SVGSVGElement,
+    model: RunModel,
+    atNs: number,
+    { palette, isUpright, plain }: RingView,
+  ) {
     const { members, clients, info } = model;
     const hasPrograms = info.options.programs === true;
     this.root = select(element);
     this.model = model;
     this.palette = palette;
+    this.plain = plain;
     this.atNs = atNs;
     this.machines = hasPrograms ? [...members, ...clients] : members;
     this.clients = hasPrograms ? [] : clients.slice(0, clientsShown);
     const { length } = this.machines;
-    this.radius = Math.min(54, 440 / length + 2);
+    this.radius = Math.min(plain === null ? 54 : 72, 440 / length + 2);
     const hasLogs =
-      (info.messageTypes === undefined || hasPrograms) && members.length > 0 && members.length <= detailedMax;
+      plain === null &&
+      (info.messageTypes === undefined || hasPrograms) &&
+      members.length > 0 &&
+      members.length <= detailedMax;
     this.logsAt = !hasLogs ? null : isUpright ? { x: 130, y: 730 } : { x: 740, y: 320 - 28 * members.length };
     const size = !hasLogs ? [640, 680] : isUpright ? [640, 790 + 56 * members.length] : [1210, 680];
-    this.root.attr('viewBox', `0 0 ${size.join(' ')}`);
+    this.root.attr('viewBox', plain === null ? `0 0 ${size.join(' ')}` : '-10 -20 660 720');
     this.machines.forEach(({ id }, at) => {
       const angle = (2 * Math.PI * at) / length;
-      this.places.set(id, { x: 320 + 240 * Math.sin(angle), y: 300 - 228 * Math.cos(angle) });
+      this.places.set(id, {
+        x: 320 + 240 * Math.sin(angle),
+        y: length === 1 ? 260 : 300 - 228 * Math.cos(angle),
+      });
     });
     this.clients.forEach(({ id }, at) =>
       this.places.set(id, { x: (640 * (at + 0.5)) / this.clients.length, y: 625 }),
@@ -110,7 +178,9 @@ export class Ring {
 
   private drawLinks(): void {
     const { machines, model, atNs, palette } = this;
-    const cut = model.cuts.find(({ startNs, endNs }) => startNs <= atNs && atNs <= endNs);
+    const cut = model.cuts.find(
+      ({ startNs, endNs }) => startNs <= atNs && (atNs < endNs || endNs >= model.durationNs),
+    );
     const sideOf = (id: number) => cut?.groups.findIndex((group) => group.includes(id));
     const links = (machines.length > detailedMax ? [] : machines).flatMap((one, at) =>
       machines.slice(at + 1).map((two) => {
@@ -139,7 +209,11 @@ export class Ring {
       palette,
       radius,
     } = this;
-    const rows = messagesTouching(messages, atNs, atNs + 1, 300);
+    const rows = messagesTouching(messages, atNs, atNs + 1, 300).filter(
+      (row) =>
+        isShown(messages.groups[row], this.plain) &&
+        (messages.outcomes[row] !== Outcome.delivered || atNs < visibleEndNs(messages, row)),
+    );
     const dots = rows.map((row) => {
       const [from, to] = [
         this.placeOf(messages.from[row] as number),
@@ -159,7 +233,9 @@ export class Ring {
       const [cx, cy] = [from.x + dx * along - dy * aside, from.y + dy * along + dx * aside];
       const { group, response } = typeOf(messages.types[row] as number, messages.ownTypes);
       const stroke = outcome === Outcome.dropped ? palette.fault : groupColor(palette, group);
-      if (group !== Group.heartbeat && group !== Group.client && rows.length <= 12 && share > 0.15)
+      const hasWords =
+        this.plain === null ? group !== Group.heartbeat && group !== Group.client : group === Group.vote;
+      if (hasWords && rows.length <= 12 && share > 0.15)
         this.write(messageChip(trace, messages, row).replace(/ term.*/, ''), cx, cy - 24, 18);
       const opacity = outcome === Outcome.dropped ? 1 - share * share : 1;
       return {
@@ -174,61 +250,77 @@ export class Ring {
     this.layer('messages', 'circle', dots);
   }
 
-  private drawMachines(): void {
-    const { model, atNs, palette, radius } = this;
+  /** What a machine is now, and the term that it is in: 0 for none, or none that is shown. */
+  private stateOf({ id, kind }: Lane): { state: string; term: number; sinceNs: number } {
+    const { model, atNs, plain } = this;
     const isNow = ({ startNs, endNs }: { startNs: number; endNs: number }): boolean =>
       startNs <= atNs && atNs <= endNs;
+    const life = model.lives.get(id);
+    const [span, gap] = [life?.roles.findLast(isNow), life?.gaps.find(isNow)?.kind];
+    const role = kind === 'client' ? 'runs' : plain === 'copies' ? '' : roleNames[span?.role ?? 0];
+    const state = gap ?? (span === undefined ? 'off' : (role ?? ''));
+    const hasTerm = plain === null || plain === 'terms';
+    return { state, term: hasTerm ? (span?.term ?? 0) : 0, sinceNs: span?.startNs ?? 0 };
+  }
+
+  private drawMachines(): void {
+    const { palette, radius, plain } = this;
     const timers: Attributes[] = [];
-    const discs = this.machines.map(({ id, name, kind }) => {
-      const [{ x: cx, y: cy }, life] = [this.placeOf(id), model.lives.get(id)];
-      const span = life?.roles.findLast(isNow);
-      const state =
-        life?.gaps.find(isNow)?.kind ??
-        (span === undefined ? 'off' : kind === 'client' ? 'runs' : roleNames[span.role]);
-      const color =
-        state === 'down'
-          ? palette.fault
-          : span === undefined || state === 'paused'
-            ? palette.faint
-            : termColor(palette, span.term);
+    const discs = this.machines.map((machine) => {
+      const { x: cx, y: cy } = this.placeOf(machine.id);
+      const { state, term, sinceNs } = this.stateOf(machine);
+      const isAway = state === 'paused' || state === 'off';
+      const own = plain !== null && term === 0 ? groupColor(palette, Group.append) : termColor(palette, term);
+      const color = state === 'down' ? palette.fault : isAway ? palette.faint : own;
       const ink = state === 'leader' ? inkOn(color) : state === 'down' ? palette.faultText : palette.ink;
-      const term = span === undefined || span.term === 0 ? '' : `term ${span.term}`;
-      const words = state === 'preCandidate' ? 'pre-vote' : (state ?? '');
-      if (this.machines.length > detailedMax) this.write(String(id), cx, cy, radius, ink, 700);
-      else {
-        this.write(name, cx, cy - 21, name.length > 4 ? 17 : 27, ink, 700);
-        this.write(words, cx, cy + 5, 18, ink);
-        this.write(term, cx, cy + 27, 16, ink);
-      }
-      if (this.logsAt !== null && span !== undefined && /follower|andidate/.test(state ?? '')) {
-        const share = this.silenceOf(id, span.startNs);
+      const label = this.label(machine, state, term, ink);
+      if ((this.logsAt !== null || plain !== null) && /follower|andidate/.test(state)) {
         timers.push({
           cx,
           cy,
           r: radius + 10,
           pathLength: 1,
-          'stroke-dasharray': `${share} 1`,
+          'stroke-dasharray': `${this.silenceOf(machine.id, sinceNs)} 1`,
           transform: `rotate(-90 ${cx} ${cy})`,
         });
       }
-      const look = {
-        fill: state === 'leader' ? color : palette.background,
-        stroke: color,
-        'stroke-dasharray': /down|paused|off/.test(words) ? '7 7' : 'none',
-      };
       return {
         cx,
         cy,
         r: radius,
-        ...look,
-        'data-lane': id,
-        role: 'button',
-        tabindex: 0,
-        'aria-label': `${name}: ${words} ${term}`,
+        fill: state === 'leader' ? color : palette.background,
+        stroke: color,
+        'stroke-dasharray': isAway || state === 'down' ? '7 7' : 'none',
+        'aria-label': label,
+        ...(plain === null ? { 'data-lane': machine.id, role: 'button', tabindex: 0 } : { role: 'img' }),
       };
     });
     this.layer('timers', 'circle', timers);
     this.layer('machines', 'circle', discs);
+  }
+
+  /** Writes into a machine's circle, and returns the same for who does not see it. */
+  private label({ id, name }: Lane, state: string, term: number, ink: string): string {
+    const { model, plain, atNs } = this;
+    const { x, y } = this.placeOf(id);
+    const words = state === 'preCandidate' ? 'pre-vote' : state === 'down' && plain !== null ? 'dead' : state;
+    const termWords = term === 0 ? '' : `term ${term}`;
+    const copy = plain === null ? '' : copyAt(model, id, lowerBound(model.trace.timesNs, atNs + 1) - 1);
+    if (this.machines.length > detailedMax) this.write(String(id), x, y, this.radius, ink, 700);
+    else if (plain === null) {
+      this.write(name, x, y - 21, name.length > 4 ? 17 : 27, ink, 700);
+      this.write(words, x, y + 5, 18, ink);
+      this.write(termWords, x, y + 27, 16, ink);
+    } else {
+      const lines = [name, words, termWords, copy].filter((line) => line !== '');
+      const step = lines.length > 3 ? 26 : 32;
+      lines.forEach((line, at) => {
+        const isLarge = line === name || line === copy;
+        const lineY = y + step * (at - (lines.length - 1) / 2);
+        this.write(line, x, lineY, isLarge ? step - 2 : 21, ink, isLarge ? 700 : 500);
+      });
+    }
+    return `${name}: ${words} ${termWords} ${copy}`.trim();
   }
 
   /** From 0 to 1. A trace has no timers, so the length of one is known only if it ran out. */
@@ -268,16 +360,20 @@ export class Ring {
     const lettersMax = Math.floor(66 / clients.length);
     const boxes = clients.map(({ id, name }) => {
       const [{ x, y }, rows] = [this.placeOf(id), operations.rowsOf(id)];
-      const row = rows[firstEndingAfter(rows, operations.columns.endNs, atNs)];
-      const words = row === undefined || operations.at(row).startNs > atNs ? '' : operations.at(row).words;
+      const next = firstEndingAfter(rows, operations.columns.endNs, atNs);
+      const [row, last] = [rows[next], rows[next - 1]];
+      const call = row === undefined || operations.at(row).startNs > atNs ? null : operations.at(row);
+      const words = call === null ? '' : this.plain === null ? call.words : plainCall(call);
       const color = groupColor(palette, Group.client);
       this.write(name, x, y, 18, words === '' ? palette.ink : inkOn(color), 700);
       this.write(
         words.length > lettersMax ? `${words.slice(0, lettersMax - 1)}\u2026` : words,
         x,
-        y + 36,
-        16,
+        y + (this.plain === null ? 36 : 44),
+        this.plain === null ? 16 : 26,
       );
+      if (this.plain !== null && words === '' && last !== undefined)
+        this.write(`heard: ${plainAnswer(operations.at(last))}`, x, y + 44, 26, palette.muted);
       return {
         x: x - 28,
         y: y - 18,

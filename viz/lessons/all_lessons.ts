@@ -1,5 +1,6 @@
 import { leaseExpiry, quotaAlarm, readIndex } from './clients.ts';
 import { election, preVote, splitVote } from './elections.ts';
+import { fromZero } from './from_zero.ts';
 import type { Lesson } from './lesson.ts';
 import { figure8, fsyncLoss, replication } from './log.ts';
 import { membershipChange, snapshotInstall } from './members.ts';
@@ -8,6 +9,7 @@ import { v2Watch, watchResume } from './watches.ts';
 
 /** In the order in which one should take them. */
 export const lessons: readonly Lesson[] = [
+  ...fromZero,
   election,
   replication,
   splitVote,

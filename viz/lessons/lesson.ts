@@ -6,6 +6,7 @@
 import { durationText } from '../../sim/faults/fault.ts';
 import { type MessageTypeName, messageTypeNames } from '../../sim/faults/message_types.ts';
 import { argument, Kind, type KindName, type RoleName, roleNames } from '../../sim/trace/kinds.ts';
+import type { Plain } from '../drawing/ring.ts';
 import { type MemberState, memberStateAt } from '../model/members.ts';
 import type { Operation } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
@@ -72,6 +73,8 @@ export interface Lesson {
   readonly title: string;
   /** What one knows afterwards, in a sentence. */
   readonly summary: string;
+  /** For beginners: it opens on a stage that shows no more than this, and without the tools of the page. */
+  readonly plain?: Plain;
   readonly runs: readonly LessonRun[];
   /** The second run is shown below the first, on the same time. */
   readonly sideBySide?: boolean;

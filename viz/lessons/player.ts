@@ -3,6 +3,7 @@
  */
 import { momentText } from '../../sim/trace/moment_text.ts';
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';
+import type { Plain } from '../drawing/ring.ts';
 import type { Session } from '../drawing/session.ts';
 import type { Timeline } from '../drawing/timeline.ts';
 import { eventSentence } from '../model/event_words.ts';
@@ -76,6 +77,12 @@ export class LessonPlayer {
     this.sessions = below === null ? [parts.session] : [parts.session, below];
     this.curtain = new Curtain(parts.session, [...parts.page.querySelectorAll('.stage')]);
     this.enter();
+    const { plain } = this.lesson;
+    if (plain !== undefined) {
+      parts.page.classList.add('from-zero');
+      parts.page.querySelector('h1')?.replaceChildren('How machines agree');
+      parts.showStage(plain);
+    }
     this.panel.element.focus({ preventScroll: true });
   }
 
@@ -113,6 +120,8 @@ export class LessonPlayer {
       parts.page.classList.add('lesson-over');
       this.panel.render({ ...place, arrived: true }, undefined);
       parts.session.show({ startNs: 0, endNs: parts.session.model.durationNs });
+      // A beginner's film ends with the last step.
+      if (this.lesson.plain !== undefined) parts.session.select(this.scenes.at(-1)?.shown ?? -1);
       return;
     }
     parts.page.classList.remove('lesson-over');
@@ -129,7 +138,10 @@ export class LessonPlayer {
       this.place = { ...this.place, arrived: true };
       this.panel.render(this.place, scene);
       parts.announce(
-        `${this.lesson.steps[step]?.title ?? ''}: ${say(this.lesson.steps[step]?.text ?? '', scene)}`,
+        `${this.lesson.steps[step]?.title ?? ''}: ${say(this.lesson.steps[step]?.text ?? '', scene)}`.replaceAll(
+          '*',
+          '',
+        ),
       );
     });
   }
@@ -190,6 +202,8 @@ export interface RunParts {
   readonly side: HTMLElement;
   /** Says a sentence in the live region. */
   readonly announce: (words: string) => void;
+  /** The stage in the place of the lanes, with no more than a beginner knows of. */
+  readonly showStage: (plain: Plain) => void;
   /** Shows a second run below the first; what looks at it. */
   readonly compareWith: (model: RunModel) => Session;
 }
@@ -256,6 +270,7 @@ class LessonPanel {
       ...body,
     );
     this.element.scrollTop = 0;
+    this.element.querySelector('.lesson-answer')?.scrollIntoView({ block: 'nearest' });
   }
 
   private step(step: LessonStep, scene: Scene, place: Place): Child[] {
@@ -275,7 +290,7 @@ class LessonPanel {
           ),
       h('h3', {}, step.title),
       place.arrived
-        ? h('p', {}, say(step.text, scene))
+        ? h('p', {}, ...withNewWords(say(step.text, scene)))
         : h('p', { class: 'lesson-waits', role: 'status' }, `Waiting for ${step.waits} \u2026`),
       h(
         'fieldset',
@@ -290,7 +305,7 @@ class LessonPanel {
               'Show me',
             ),
       ),
-      revealed ? answer(step, scene, place.chosen === question.right, place.chosen === -1) : null,
+      revealed ? answer(step, scene, place.chosen, this.lesson.plain !== undefined) : null,
       this.turn(place),
     ];
   }
@@ -336,12 +351,10 @@ class LessonPanel {
     );
   }
 
-  private ending(): Child[] {
+  /** For who knows the page's tools. */
+  private waysOn(): Child[] {
     const { lesson } = this;
-    const next = lessons[lessons.findIndex(({ id }) => id === lesson.id) + 1];
     return [
-      h('h3', {}, 'What to take home'),
-      h('p', { class: 'lesson-home' }, lesson.end),
       h(
         'p',
         {},
@@ -358,6 +371,16 @@ class LessonPanel {
       ),
       h('p', { class: 'quiet' }, 'The same on the command line:'),
       h('pre', {}, lesson.runs.map(runCommand).join('\n')),
+    ];
+  }
+
+  private ending(): Child[] {
+    const { lesson } = this;
+    const next = lessons[lessons.findIndex(({ id }) => id === lesson.id) + 1];
+    return [
+      h('h3', {}, 'What to take home'),
+      h('p', { class: 'lesson-home' }, ...withNewWords(lesson.end)),
+      ...(lesson.plain === undefined ? this.waysOn() : []),
       h(
         'div',
         { class: 'lesson-turn' },
@@ -368,8 +391,15 @@ class LessonPanel {
         ),
         h(
           'a',
-          { class: 'plain', href: next === undefined ? '#lessons' : `#lesson=${next.id}` },
-          next === undefined ? 'All lessons' : `Next: ${next.title}`,
+          {
+            class: lesson.plain === undefined ? 'plain' : 'primary',
+            href: next === undefined ? '#lessons' : `#lesson=${next.id}`,
+          },
+          next === undefined
+            ? 'All lessons'
+            : lesson.plain === undefined
+              ? `Next: ${next.title}`
+              : 'Next lesson \u2192',
         ),
       ),
     ];
@@ -402,7 +432,13 @@ function progress(lesson: Lesson, now: number, goTo: (step: number) => void): HT
   return h('nav', { class: 'lesson-steps', 'aria-label': 'Steps of the lesson' }, h('ol', {}, ...items));
 }
 
-function answer(step: LessonStep, scene: Scene, right: boolean, asked: boolean): HTMLElement {
+/** A word between stars is explained there. */
+function withNewWords(text: string): Child[] {
+  return text.split(/\*(\w[\w ]*)\*/).map((piece, at) => (at % 2 === 0 ? piece : h('dfn', {}, piece)));
+}
+
+function answer(step: LessonStep, scene: Scene, chosen: number | null, isPlain: boolean): HTMLElement {
+  const [right, asked] = [chosen === step.question.right, chosen === -1];
   const head = asked ? 'This is what happened' : right ? 'Yes' : 'Not quite';
   const { run, shown } = scene;
   const when = momentText(run.trace.timesNs[shown] as number);
@@ -410,8 +446,8 @@ function answer(step: LessonStep, scene: Scene, right: boolean, asked: boolean):
     'div',
     { class: `lesson-answer ${right || asked ? 'right' : 'wrong'}`, role: 'status', tabindex: -1 },
     h('strong', {}, head),
-    h('p', {}, say(step.answer, scene)),
-    h('p', { class: 'quiet' }, `${when}: ${eventSentence(run, shown)}`),
+    h('p', {}, ...withNewWords(say(step.answer, scene))),
+    isPlain ? null : h('p', { class: 'quiet' }, `${when}: ${eventSentence(run, shown)}`),
     h(
       'p',
       { class: 'lesson-check' },

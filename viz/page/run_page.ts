@@ -22,6 +22,7 @@ import { Inspector, splitter } from '../panels/inspector.ts';
 import { laneChoice, laneWords } from '../panels/lane_choice.ts';
 import { Overview } from '../panels/overview.ts';
 import { SearchBar } from '../panels/search.ts';
+import type { Stage } from '../panels/stage.ts';
 import { TransportBar } from '../panels/transport.ts';
 import { violationPanel } from '../panels/violation_panel.ts';
 import { attachKeys, eventBeside } from './commands.ts';
@@ -68,11 +69,12 @@ export function openRun(
   const copy = (): void => void copyLink(session, workshop, theme, say);
   const controls = new LateControls(workshop, { ...view, copyLink: copy });
   const transport = transportOf(session, go, say);
+  const stage = lateStage(session, theme, controls, workshop, pair);
   const actions = {
     compare: () => (compare.comparing ? compare.toggle() : controls.compareOr(() => compare.toggle())),
     copyLink: copy,
     controls,
-    stage: lateStage(session, theme, controls, workshop, pair),
+    stage: () => stage((made) => made.toggle()),
     forks: () => controls.openForks(),
     ...lateDialogs(session, timeline, dialogs, say),
     search,
@@ -100,14 +102,12 @@ export function openRun(
       side,
       page: root.querySelector('.run') ?? root,
       announce: say,
+      showStage: (plain) => stage((made) => made.show(plain)),
       compareWith: (other) => compare.with(other),
     },
     close: () => {
       detach();
-      transport.close();
-      controls.close();
-      compare.close();
-      inspector.close();
+      for (const part of [transport, controls, compare, inspector]) part.close();
     },
   };
 }
@@ -146,25 +146,22 @@ function belowLanes(session: Session, transport: TransportBar, stage: () => void
   return h('div', { class: 'below' }, session.live ? null : transport.element, toStage, choice);
 }
 
-/** Returns what changes between the lanes and the stage, whose code is fetched then. */
+/** Returns the way to the stage, whose code is fetched when somebody first takes it. */
 function lateStage(
   session: Session,
   theme: Theme,
   controls: LateControls,
   workshop: Workshop,
   lanes: HTMLElement,
-): () => void {
-  let stage: Promise<{ toggle(): void }> | null = null;
+): (use: (stage: Stage) => void) => void {
+  let stage: Promise<Stage> | null = null;
   const host = { lanes, live: workshop.underway?.live ?? null, actOn: controls.actOn.bind(controls) };
-  const toggle = (): void => {
-    stage ??= import('../panels/stage.ts').then(({ Stage }) => new Stage(session, theme, host));
-    stage.then(
-      (made) => made.toggle(),
-      () => (stage = null),
-    );
+  const withStage = (use: (stage: Stage) => void): void => {
+    stage ??= import('../panels/stage.ts').then((module) => new module.Stage(session, theme, host));
+    stage.then(use, () => (stage = null));
   };
-  if (linkWords(new URL(location.href)).has('stage')) toggle();
-  return toggle;
+  if (linkWords(new URL(location.href)).has('stage')) withStage((made) => made.toggle());
+  return withStage;
 }
 
 /** Made when they are asked for: they are a part of the page that most never see. */

@@ -106,7 +106,7 @@ function doors(pick: () => void): HTMLElement[] {
       h(
         'span',
         {},
-        'Seventeen short lessons on real runs: elections, replication, fsync, snapshots, reads, watches, Figure\u00a08.',
+        'Short lessons on real runs: elections, replication, fsync, snapshots, reads, watches, Figure\u00a08.',
       ),
       h('em', {}, 'Take a lesson \u2192'),
     ),

@@ -6,10 +6,10 @@
  *
  * A live run goes on only as far as the stage needs it. In a lesson the film stops where the question is asked.
  */
-import { Kind } from '../../sim/trace/kinds.ts';
+import { Kind, roleNames } from '../../sim/trace/kinds.ts';
 import { momentText } from '../../sim/trace/moment_text.ts';
 import { button, h, svg } from '../drawing/dom.ts';
-import { Ring } from '../drawing/ring.ts';
+import { isShown, type Plain, plainAnswer, plainCall, Ring } from '../drawing/ring.ts';
 import type { Session } from '../drawing/session.ts';
 import { palettes, type Theme } from '../drawing/theme.ts';
 import { eventSentence } from '../model/event_words.ts';
@@ -33,6 +33,7 @@ export function filmAfter(
   { messages, flags, operations }: RunModel,
   atNs: number,
   elapsedMs: number,
+  plain: Plain | null = null,
 ): number {
   const { startNs } = operations.columns;
   const isCalm = lowerBound(startNs, atNs + 1e9) - lowerBound(startNs, atNs - 1e9) <= 2 * calmOperationsMax;
@@ -46,6 +47,7 @@ export function filmAfter(
   };
   for (const row of messagesTouching(messages, atNs, aimNs, 2000)) {
     const [group, sentNs] = [messages.groups[row], messages.sentNs[row] as number];
+    if (!isShown(group, plain)) continue;
     if (group === Group.vote || (isCalm && group !== Group.heartbeat && messages.ownTypes?.length === 0))
       slowFor(sentNs, visibleEndNs(messages, row) - sentNs, group === Group.vote ? voteMs : messageMs);
   }
@@ -54,13 +56,52 @@ export function filmAfter(
 }
 
 /** The last fault, candidacy or election until then, in words. */
-function newsAt(model: RunModel, atNs: number): string {
+export function newsAt(model: RunModel, atNs: number, plain: Plain | null): string {
+  if (plain !== null) {
+    for (let event = lowerBound(model.trace.timesNs, atNs + 1) - 1; event >= 0; event--) {
+      const news = plainNews(model, event, plain);
+      if (news !== '') return news;
+    }
+    return 'The machines start';
+  }
   const flag = model.flags.findLast((each) => each.atNs <= atNs);
   const { campaign, leader } = model.rare.get(-1) ?? {};
   const event = Math.max(
     ...[campaign, leader].map((index) => index?.refs[lowerBound(index.timesNs, atNs + 1) - 1] ?? -1),
   );
   return event > (flag?.event ?? -1) ? eventSentence(model, event) : (flag?.words ?? 'The machines start.');
+}
+
+/** An event in the words of a beginner; '' for one that is no news. */
+function plainNews({ trace, info, operations }: RunModel, event: number, plain: Plain): string {
+  const name = info.lanes[trace.lanes[event] as number]?.name ?? '';
+  switch (trace.kinds[event]) {
+    case Kind.crash:
+      return `${name} dies`;
+    case Kind.boot:
+      return trace.arg(event, 0) > 1 ? `${name} starts again` : '';
+    case Kind.pause:
+      return `${name} is paused`;
+    case Kind.resume:
+      return `${name} goes on`;
+    case Kind.intervene:
+      if (trace.text(event, 0).includes('"heal"')) return 'The network is whole again';
+      return trace.text(event, 0).includes('"cut"') ? 'The network breaks' : '';
+    case Kind.role: {
+      const role = plain === 'copies' ? '' : roleNames[trace.arg(event, 0)];
+      return role === 'leader' || role === 'candidate' ? `${name} becomes ${role}` : '';
+    }
+    case Kind.invoke:
+    case Kind.return: {
+      const operation = operations.byId(trace.arg(event, 0));
+      if (operation === undefined) return '';
+      return event === operation.invokeEvent
+        ? `${name} asks: ${plainCall(operation)}`
+        : `${name} hears: ${plainAnswer(operation)}`;
+    }
+    default:
+      return '';
+  }
 }
 
 interface StageHost {
@@ -81,7 +122,7 @@ export class Stage {
   private readonly element: HTMLElement;
   private readonly picture = svg('svg', {
     role: 'group',
-    'aria-label': 'Machines, messages and logs',
+    'aria-label': 'The machines and their messages',
   }) as SVGSVGElement;
   private readonly news = h('p', { class: 'ring-news', role: 'status' });
   private readonly clock = h('b', {});
@@ -101,6 +142,7 @@ export class Stage {
     class: 'plain ring-go',
     onclick: () => this.play(!this.isPlaying),
   });
+  private plain: Plain | null = null;
   private atNs = 0;
   private isPlaying = false;
   private isFetching = false;
@@ -123,7 +165,7 @@ export class Stage {
       this.slider,
       this.clock,
       this.speed,
-      button('Lanes', 'Lanes again (S)', () => this.toggle()),
+      button('Lanes', 'Lanes again (S)', () => this.toggle(), 'plain ring-tool'),
     );
     this.element = h(
       'section',
@@ -140,6 +182,13 @@ export class Stage {
     new ResizeObserver(() => this.draw()).observe(this.picture);
   }
 
+  /** Takes the place of the lanes, if it has not yet. */
+  show(plain: Plain | null): void {
+    this.plain = plain;
+    if (this.element.isConnected) this.draw();
+    else this.toggle();
+  }
+
   toggle(): void {
     const { element, host, session } = this;
     if (element.isConnected) {
@@ -152,12 +201,12 @@ export class Stage {
     host.lanes.after(element);
     host.live?.pause();
     this.atNs = host.live === null ? session.window.startNs : session.model.durationNs;
-    if (!this.isInLesson) element.focus();
+    if (host.lanes.closest('.in-lesson') === null) element.focus();
     this.follow();
   }
 
   private get isInLesson(): boolean {
-    return this.host.lanes.closest('.in-lesson:not(.lesson-over)') !== null;
+    return this.plain !== null || this.host.lanes.closest('.in-lesson:not(.lesson-over)') !== null;
   }
 
   private get endNs(): number {
@@ -207,7 +256,7 @@ export class Stage {
     this.frame = requestAnimationFrame((nowMs) => {
       const { live } = this.host;
       const elapsedMs = Math.max(0, Math.min(100, nowMs - lastMs)) * Number(this.speed.value);
-      this.atNs = Math.min(this.endNs, filmAfter(this.session.model, this.atNs, elapsedMs));
+      this.atNs = Math.min(this.endNs, filmAfter(this.session.model, this.atNs, elapsedMs, this.plain));
       if (live?.over !== false && this.atNs >= this.endNs) return this.play(false);
       if (live !== null && !this.isFetching && this.endNs - this.atNs < leadNs) {
         this.isFetching = true;
@@ -224,14 +273,10 @@ export class Stage {
       session: { model },
     } = this;
     if (!picture.isConnected) return;
-    new Ring(
-      picture,
-      model,
-      palettes[this.theme.name],
-      atNs,
-      picture.clientHeight > picture.clientWidth,
-    ).draw();
-    const news = newsAt(model, atNs);
+    const { plain } = this;
+    const isUpright = picture.clientHeight > picture.clientWidth;
+    new Ring(picture, model, atNs, { palette: palettes[this.theme.name], isUpright, plain }).draw();
+    const news = newsAt(model, atNs, plain);
     if (this.news.textContent !== news) this.news.textContent = news;
     this.clock.textContent = momentText(Math.round(atNs / 1e6) * 1e6);
     Object.assign(this.slider, { max: Math.ceil(this.endNs / 1e6), value: Math.round(atNs / 1e6) });

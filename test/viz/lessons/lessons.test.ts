@@ -4,19 +4,21 @@ import { findScenario } from '../../../scenarios/catalogue.ts';
 import { lessons } from '../../../viz/lessons/all_lessons.ts';
 import { election, splitVote } from '../../../viz/lessons/elections.ts';
 import { leaseExpiry } from '../../../viz/lessons/clients.ts';
-import { itself, LessonError, walk, choiceOrder } from '../../../viz/lessons/lesson.ts';
+import { fromZero } from '../../../viz/lessons/from_zero.ts';
+import { itself, LessonError, say, walk, choiceOrder } from '../../../viz/lessons/lesson.ts';
 import { replication } from '../../../viz/lessons/log.ts';
 import { watchResume } from '../../../viz/lessons/watches.ts';
+import { newsAt } from '../../../viz/panels/stage.ts';
 import { checkEnd, checkLesson } from './check_lesson.ts';
 import { madeRuns } from './made_runs.ts';
 
 /** Those whose runs are short; the others are in the long test. */
-const short = [election, replication, splitVote, watchResume, leaseExpiry];
+const short = [...fromZero, election, replication, splitVote, watchResume, leaseExpiry];
 
 describe('lessons', () => {
-  it('are seventeen, each with a name of its own, on scenarios and bugs that exist', () => {
-    expect(lessons).toHaveLength(17);
-    expect(new Set(lessons.map(({ id }) => id)).size).toBe(17);
+  it('are twenty-two, each with a name of its own, on scenarios and bugs that exist', () => {
+    expect(lessons).toHaveLength(22);
+    expect(new Set(lessons.map(({ id }) => id)).size).toBe(22);
     for (const { runs } of lessons) {
       for (const { scenario, bugs = [] } of runs) {
         expect(findScenario(scenario), scenario).toBeDefined();
@@ -76,4 +78,40 @@ it('no letter is the right answer to half of the questions', () => {
   );
   for (const letter of [0, 1, 2])
     expect(letters.filter((each) => each === letter).length).toBeLessThan(letters.length / 2);
+});
+
+describe('the lessons from zero', () => {
+  /** All that is read, in its order: the texts, and what the stage says on the way to each. */
+  const read = (): string =>
+    fromZero
+      .flatMap((lesson) => [
+        ...walk(lesson, madeRuns(lesson)).flatMap((scene, at) => {
+          const { text, question, answer, assert } = lesson.steps[at] as (typeof lesson.steps)[number];
+          const news = (event: number): string =>
+            newsAt(scene.run, scene.run.trace.timesNs[event] as number, lesson.plain ?? null);
+          const texts = [text, news(scene.at), question.ask, ...question.choices, answer, assert.says];
+          return [...texts.map((words) => say(words, scene)), news(scene.shown)];
+        }),
+        lesson.end,
+      ])
+      .join('\n');
+
+  it('explain each word of the trade where it first stands, and do without the others', () => {
+    const text = read();
+    const explained =
+      'machine client put message copy network get agree die leader follower timer candidate vote election heartbeat term paused majority Raft';
+    for (const word of explained.split(' '))
+      expect(new RegExp(`.\\b${word}`, 'is').exec(text)?.[0], word).toBe(`*${word}`);
+    expect(text).not.toMatch(
+      /\b(?:member|node|cluster|log\b|entr[yi]|commit|quorum|append|fsync|replica|partition|timeout|crash|revision|seed|etcd|pre-)/i,
+    );
+  });
+
+  it('do not give the answer away by its length', () => {
+    const questions = fromZero.flatMap(({ steps }) => steps.map(({ question }) => question));
+    const longest = questions.filter(({ choices, right }) =>
+      choices.every((choice, at) => at === right || choice.length < (choices[right]?.length ?? 0)),
+    );
+    expect(longest.length).toBeLessThanOrEqual(questions.length / 3);
+  });
 });

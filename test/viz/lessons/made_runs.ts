@@ -5,11 +5,17 @@ import type { Lesson } from '../../../viz/lessons/lesson.ts';
 import { modelOf } from '../page_model.ts';
 import type { RunModel } from '../../../viz/model/run_model.ts';
 
+const made = new Map<Lesson['runs'], readonly RunModel[]>();
+
 /** Every run of a lesson, as the page's worker makes it. */
 export function madeRuns({ runs }: Lesson): readonly RunModel[] {
-  return runs.map(({ scenario: name, seed, bugs = [] }) => {
-    const scenario = findScenario(name);
-    if (scenario === undefined) throw new Error(`there is no scenario ${name}`);
-    return modelOf(runScenario({ scenario, seed, bugs: bugs.filter(isBugId) }));
-  });
+  const models =
+    made.get(runs) ??
+    runs.map(({ scenario: name, seed, bugs = [] }) => {
+      const scenario = findScenario(name);
+      if (scenario === undefined) throw new Error(`there is no scenario ${name}`);
+      return modelOf(runScenario({ scenario, seed, bugs: bugs.filter(isBugId) }));
+    });
+  made.set(runs, models);
+  return models;
 }

@@ -1,0 +1,494 @@
+/**
+ * Five lessons for somebody who has never heard of Raft: one thought and one picture a step, on a stage that shows only what has been told so far.
+ *
+ * A word of the trade stands between stars where it is explained, and is not used before. Whatever a step says of its run, it asserts.
+ */
+import { copyAt, plainCall } from '../drawing/ring.ts';
+import { Role } from '../model/members.ts';
+import { Status } from '../model/operations.ts';
+import type { RunModel } from '../model/run_model.ts';
+import {
+  arg,
+  becomes,
+  begins,
+  between,
+  count,
+  delivered,
+  done,
+  event,
+  type Find,
+  itsReturn,
+  laneOf,
+  leaderAt,
+  type Lesson,
+  nameOf,
+  nsOf,
+  operationOf,
+  sent,
+  stateOf,
+  who,
+} from './lesson.ts';
+
+// --- what their steps ask of a run
+
+const camera = { beforeMs: 300, afterMs: 100 };
+const asks = (words: string): Find => begins((operation) => plainCall(operation) === words);
+const crash = event('crash');
+
+/** The machines whose copy of x is this right after an event. */
+function holders(run: RunModel, at: number, value: number): number[] {
+  return run.members.map(({ id }) => id).filter((id) => copyAt(run, id, at) === `x = ${value}`);
+}
+
+/** The moment from which so many machines have this value. */
+function copied(value: number, machines: number): Find {
+  return event('apply', (run, at) => holders(run, at, value).length === machines);
+}
+
+/** When an operation is over and something else has happened, in whichever order. */
+function answeredAnd(find: Find): Find {
+  return (run, at) => (find(run, at) < 0 ? -1 : Math.max(itsReturn(run, at), find(run, at)));
+}
+
+/** The machine that the client of an operation turned to. */
+function asked(run: RunModel, invoke: number): number {
+  return arg(run, event('requestSend')(run, invoke), 'requestSend', 'to');
+}
+
+/** The smaller side of the run's cut. */
+function cutOff(run: RunModel): readonly number[] {
+  return (JSON.parse(run.trace.text(done('cut')(run, -1), 0)) as { readonly from: readonly number[] }).from;
+}
+
+const away = (run: RunModel): number => cutOff(run)[0] ?? 0;
+const names = (run: RunModel, lanes: readonly number[]): string =>
+  lanes.map((lane) => nameOf(run, lane)).join(' and ');
+const alive = (run: RunModel, at: number): number =>
+  run.members.filter(({ id }) => stateOf(run, id, at).gap?.kind !== 'down').length;
+const termOf = (run: RunModel, lane: number, at: number): number => stateOf(run, lane, at).role?.term ?? 0;
+const isAnswered = (run: RunModel, at: number): boolean => operationOf(run, at)?.status === Status.ok;
+
+// --- why agree at all?
+
+const agree: Lesson = {
+  id: 'agree',
+  title: 'Why agree at all?',
+  summary: 'Three machines keep one number. What can go wrong?',
+  plain: 'copies',
+  runs: [{ name: 'agree', scenario: 'lesson-agree', seed: '1' }],
+  steps: [
+    {
+      title: 'One number, three machines',
+      waits: 'somebody to store a number',
+      when: asks('put x = 1'),
+      camera,
+      text: 'The circles are three computers, or *machines*. Together they keep one number, called x. The box c1 is a *client*: a program that uses them. It asks one machine: *put* x = 1, which means “store 1 as x”.',
+      question: {
+        ask: 'Which machines will have the number?',
+        choices: ['Only the one that was asked', 'All three', 'None: the client keeps it'],
+        right: 1,
+      },
+      reveal: copied(1, 3),
+      answer:
+        'The dots are *messages*: what one computer sends to another. They carry the number to every machine. Now each has its own *copy* of x, so it is not lost if one of them breaks.',
+      assert: {
+        says: 'No machine had the number before. All three have it now.',
+        holds: ({ run, at, shown }) =>
+          run.members.length === 3 && holders(run, at, 1).length === 0 && holders(run, shown, 1).length === 3,
+      },
+    },
+    {
+      title: 'A machine is cut off',
+      waits: 'the next number',
+      when: asks('put x = 2'),
+      camera: { ...camera, beforeMs: 700 },
+      text: ({ run }) =>
+        `The lines are the *network*, on which messages travel. It can break: ${names(run, cutOff(run))} is *cut off* from the other two. It still runs, but their messages do not reach it. Now c1 asks: put x = 2.`,
+      question: {
+        ask: ({ run }) => `What will the copy of ${nameOf(run, away(run))} say?`,
+        choices: ['x = 1', 'x = 2', 'Nothing: it forgets x'],
+        right: 0,
+      },
+      reveal: answeredAnd(copied(2, 2)),
+      answer: ({ run }) =>
+        `Two copies say 2, and c1 has heard “done”. But ${nameOf(run, away(run))} still says 1, and does not know that this is old.`,
+      assert: {
+        says: 'The client heard “done”. Two machines have 2; the one that is cut off has 1.',
+        holds: ({ run, at, shown }) =>
+          isAnswered(run, at) &&
+          holders(run, shown, 2).length === 2 &&
+          holders(run, shown, 1).join() === cutOff(run).join(),
+      },
+    },
+    {
+      title: 'A quick answer',
+      waits: 'a second client',
+      when: asks('get x, quickly'),
+      camera,
+      text: ({ run }) =>
+        `A second client, c2, can still reach ${nameOf(run, away(run))}. It asks: *get* x, which means “tell me x”. It adds: “quickly, do not ask the others”.`,
+      question: { ask: 'What does c2 hear?', choices: ['x = 2', 'x = 1', 'No answer'], right: 1 },
+      reveal: itsReturn,
+      answer:
+        'c1 knows that x is 2, and c2 believes that it is 1. If x is the number of free seats on a plane, somebody now has a problem.',
+      assert: {
+        says: 'c2 asked the machine that is cut off, and heard 1 after 2 was stored.',
+        holds: ({ run, at }) =>
+          who(run, at) === 'c2' &&
+          asked(run, at) === away(run) &&
+          operationOf(run, at)?.result === 'x = 1' &&
+          holders(run, at, 2).length === 2,
+      },
+    },
+    {
+      title: 'A careful answer',
+      waits: 'c2 to ask again',
+      when: asks('get x'),
+      camera,
+      text: ({ run }) =>
+        `c2 asks ${nameOf(run, away(run))} again, this time in the usual way. Now the machine may only say what the machines *agree* on: the newest number that they have stored together.`,
+      question: { ask: 'What does c2 hear this time?', choices: ['x = 1', 'x = 2', 'No answer'], right: 2 },
+      reveal: itsReturn,
+      answer: ({ run }) =>
+        `${nameOf(run, away(run))} cannot reach the others, so it cannot know if its copy is the newest. It tells no number, and c2 gives up. That is not nice, but it is not wrong.`,
+      assert: {
+        says: 'c2 asked the same machine, and heard no number.',
+        holds: ({ run, at }) => who(run, at) === 'c2' && asked(run, at) === away(run) && !isAnswered(run, at),
+      },
+    },
+  ],
+  end: 'Copies keep a number safe, but copies can differ. Machines that agree act like one machine: a client hears the newest number, or nothing.',
+};
+
+// --- one machine dies
+
+const oneDies: Lesson = {
+  id: 'one-dies',
+  title: 'One machine dies',
+  summary: 'Why one machine is not enough, and what three can do.',
+  plain: 'copies',
+  runs: [
+    { name: 'with one machine', scenario: 'lesson-alone', seed: '1' },
+    { name: 'with three machines', scenario: 'lesson-one-dies', seed: '1' },
+  ],
+  steps: [
+    {
+      title: 'Alone',
+      waits: 'the machine to stop',
+      when: asks('get x'),
+      camera: { ...camera, beforeMs: 1600 },
+      text: 'Why not use only one machine? It always agrees with itself. This one has stored x = 1. Then it *dies*: it stops at once, as when the power fails. c1 asks: get x.',
+      question: {
+        ask: 'What does c1 hear?',
+        choices: ['x = 1', 'No answer', 'That there is no x'],
+        right: 1,
+      },
+      reveal: itsReturn,
+      answer: 'Nobody is there to answer. Every client has to wait until somebody repairs this one machine.',
+      assert: {
+        says: 'The only machine had x = 1 and died. c1 heard no number.',
+        holds: ({ run, at }) =>
+          run.members.length === 1 &&
+          holders(run, at, 1).length === 1 &&
+          alive(run, at) === 0 &&
+          !isAnswered(run, at),
+      },
+    },
+    {
+      title: 'One of three',
+      run: 1,
+      waits: 'one of three to stop',
+      when: asks('put x = 2'),
+      camera: { ...camera, beforeMs: 700 },
+      text: ({ run }) =>
+        `The same with three machines. All have x = 1, and ${who(run, crash(run, -1))} dies. c1 asks one of the others: put x = 2.`,
+      question: {
+        ask: 'What happens?',
+        choices: ['They wait for the dead machine', 'The two store it', 'They refuse it'],
+        right: 1,
+      },
+      reveal: answeredAnd(copied(2, 2)),
+      answer: 'Two of three are enough. c1 hears “done”, and does not even notice that a machine is dead.',
+      assert: {
+        says: 'All three had 1. With one of them dead, two stored 2 and c1 heard “done”.',
+        holds: ({ run, at, shown }) =>
+          holders(run, at, 1).length === 3 &&
+          [at, shown].every((each) => alive(run, each) === 2) &&
+          holders(run, shown, 2).length === 2 &&
+          isAnswered(run, at),
+      },
+    },
+    {
+      title: 'It comes back',
+      run: 1,
+      waits: 'the machine to start again',
+      when: event('boot'),
+      camera,
+      text: ({ run, at }) => `${who(run, at)} starts again. It has kept its old copy, x = 1.`,
+      question: {
+        ask: 'What will the three copies say in a moment?',
+        choices: ['All say 1', 'All say 2', 'Two say 2, one says 1'],
+        right: 1,
+      },
+      reveal: copied(2, 3),
+      answer: ({ run, at }) =>
+        `${who(run, at)} is sent what it has missed. No client had to ask for that: the machines repair the copy themselves.`,
+      assert: {
+        says: 'It came back with 1. Now all three have 2, and no client asked for anything.',
+        holds: ({ run, at, shown }) =>
+          holders(run, at, 1).includes(laneOf(run, at)) &&
+          holders(run, shown, 2).length === 3 &&
+          count(run, event('invoke'), at, shown) === 0,
+      },
+    },
+  ],
+  end: 'Three machines go on when one of them dies. When it is back, it gets what it has missed.',
+};
+
+// --- a leader
+
+const leader: Lesson = {
+  id: 'leader',
+  title: 'A leader',
+  summary: 'One machine decides what comes first. Which one?',
+  plain: 'leaders',
+  runs: [{ name: 'leader', scenario: 'lesson-leader', seed: '1' }],
+  steps: [
+    {
+      title: 'Who decides?',
+      waits: 'a machine to lose its patience',
+      when: becomes('candidate'),
+      camera: { ...camera, beforeMs: 1500 },
+      text: ({ run, at }) =>
+        `If two clients put at the same time, one machine must decide which comes first: the *leader*. The others are its *followers*. At the start there is no leader. Each machine waits for a random time: the arc around it is its *timer*. The timer of ${who(run, at)} ends first. It becomes a *candidate*: it wants to lead.`,
+      question: {
+        ask: 'How does it become the leader?',
+        choices: ['It was first, and that is enough', 'It asks the others', 'A client has to choose it'],
+        right: 1,
+      },
+      reveal: becomes('leader'),
+      answer: ({ run, at }) =>
+        `${who(run, at)} asks each machine for its *vote*: a yes or a no. This is an *election*. Its own yes and one more are two of three, and it leads.`,
+      assert: {
+        says: 'Nobody led before. The first candidate leads after one vote of another machine.',
+        holds: ({ run, at, shown }) =>
+          leaderAt(run, at) === 0 &&
+          laneOf(run, shown) === laneOf(run, at) &&
+          count(run, delivered('MsgVoteResp'), at, shown) === 1,
+      },
+    },
+    {
+      title: 'Everything goes through the leader',
+      waits: 'a client',
+      when: asks('put x = 1'),
+      camera,
+      text: ({ run, at }) =>
+        `c1 does not know who leads. It asks ${nameOf(run, asked(run, at))}, a follower: put x = 1.`,
+      question: {
+        ask: 'What does the follower do?',
+        choices: ['It stores x and tells the others', 'It passes it to the leader', 'It starts an election'],
+        right: 1,
+      },
+      reveal: copied(1, 3),
+      answer:
+        'The follower passes it on, and the leader sends it to all. So every machine gets the same changes in the same order.',
+      assert: {
+        says: 'The follower sent it on, and the leader was the first to have x = 1.',
+        holds: ({ run, at }) =>
+          asked(run, at) !== leaderAt(run, at) &&
+          laneOf(run, sent('MsgProp')(run, at)) === asked(run, at) &&
+          laneOf(run, copied(1, 1)(run, at)) === leaderAt(run, at),
+      },
+    },
+    {
+      title: 'The leader dies',
+      waits: 'the leader to die',
+      when: crash,
+      camera: { ...camera, beforeMs: 1000 },
+      text: ({ run, at }) =>
+        `Ten times a second the leader says “I am here”. These small grey dots are *heartbeats*. Each one sets a follower’s timer back to zero. Now ${who(run, at)}, the leader, dies.`,
+      question: {
+        ask: 'How do the followers find out?',
+        choices: ['The leader sends a last message', 'A timer ends', 'A client tells them'],
+        right: 1,
+      },
+      reveal: becomes('leader'),
+      answer: ({ run, at, shown }) =>
+        `No heartbeat comes, so the timers run on. The timer of ${who(run, shown)} ends first, and there is a new election. After ${between(run, at, shown)} there is a leader again. No person had to help.`,
+      assert: {
+        says: 'In its last second the leader sent ten heartbeats to each follower. Then the first candidate won.',
+        holds: ({ run, at, shown }) =>
+          leaderAt(run, at - 2) === laneOf(run, at) &&
+          count(
+            run,
+            sent('MsgHeartbeat', (_, each) => nsOf(run, each) > nsOf(run, at) - 1e9),
+            -1,
+            shown,
+          ) === 20 &&
+          laneOf(run, becomes('candidate')(run, at)) === laneOf(run, shown),
+      },
+    },
+  ],
+  end: 'One leader puts all changes in order. When its heartbeats stop, the others choose a new one.',
+};
+
+// --- a term
+
+const term: Lesson = {
+  id: 'term',
+  title: 'A term',
+  summary: 'Two machines believe that they lead. A number says which one is right.',
+  plain: 'terms',
+  runs: [{ name: 'term', scenario: 'lesson-term', seed: '1' }],
+  steps: [
+    {
+      title: 'Elections are counted',
+      waits: 'the leader to stand still',
+      when: event('pause'),
+      camera: { ...camera, beforeMs: 600 },
+      text: ({ run, at }) =>
+        `Every election has a number, and its winner leads under that number: its *term*. ${who(run, at)} leads in term 2. Now it is cut off, and *paused*: it is not dead, but it stands still, like a laptop that was closed.`,
+      question: {
+        ask: 'The others will choose a new leader. In which term?',
+        choices: ['Term 1', 'Term 2', 'Term 3'],
+        right: 2,
+      },
+      reveal: becomes('leader'),
+      answer: ({ run, at, shown }) =>
+        `A candidate always counts one up. ${who(run, shown)} leads in term 3, and has a new colour. ${who(run, at)} has seen nothing of this.`,
+      assert: {
+        says: 'The paused leader is still in term 2. Another machine leads in term 3.',
+        holds: ({ run, at, shown }) =>
+          leaderAt(run, at) === laneOf(run, at) &&
+          away(run) === laneOf(run, at) &&
+          termOf(run, laneOf(run, at), shown) === 2 &&
+          arg(run, shown, 'role', 'term') === 3,
+      },
+    },
+    {
+      title: 'Two leaders?',
+      waits: 'the old leader to go on',
+      when: done('heal'),
+      camera: { ...camera, beforeMs: 500 },
+      text: ({ run, at }) =>
+        `${nameOf(run, away(run))} goes on, and believes that it still leads. But ${nameOf(run, leaderAt(run, at))} leads, too. Now the network is whole again. Every message between them carries the term of its sender.`,
+      question: {
+        ask: 'Who gives way?',
+        choices: [
+          ({ run }) => `${nameOf(run, away(run))}, the leader of term 2`,
+          ({ run, at }) => `${nameOf(run, leaderAt(run, at))}, the leader of term 3`,
+          'Both, and there is an election',
+        ],
+        right: 0,
+      },
+      reveal: becomes('follower'),
+      answer: ({ run, shown }) =>
+        `The higher term is the newer one. ${who(run, shown)} sees a 3 in a message, knows that its own time is over, and becomes a follower.`,
+      assert: {
+        says: 'Two machines believed that they led. The one of term 2 now follows in term 3; the other still leads.',
+        holds: ({ run, at, shown }) =>
+          run.members.filter(({ id }) => stateOf(run, id, at).role?.role === Role.leader).length === 2 &&
+          laneOf(run, shown) === away(run) &&
+          termOf(run, away(run), at) === 2 &&
+          arg(run, shown, 'role', 'term') === 3 &&
+          leaderAt(run, shown) === leaderAt(run, at),
+      },
+    },
+  ],
+  end: 'A term tells an old leader from a new one. Whoever sees a higher term gives way.',
+};
+
+// --- a majority
+
+const majority: Lesson = {
+  id: 'majority',
+  title: 'A majority',
+  summary: 'How many machines are enough, and why there are never two truths.',
+  plain: 'terms',
+  runs: [{ name: 'majority', scenario: 'lesson-majority', seed: '1' }],
+  steps: [
+    {
+      title: 'How many are enough?',
+      waits: 'two machines to die',
+      when: asks('put x = 1'),
+      camera: { ...camera, beforeMs: 700 },
+      text: 'Now there are five machines, and two of them die. c1 asks the leader: put x = 1.',
+      question: {
+        ask: 'Will c1 hear “done”?',
+        choices: ['Yes: three are enough', 'No: four are needed', 'No: all five are needed'],
+        right: 0,
+      },
+      reveal: answeredAnd(copied(1, 3)),
+      answer:
+        'A change counts when more than half of all machines have it. That is a *majority*: two of three, or three of five. An election needs a majority, too.',
+      assert: {
+        says: 'Three of five machines were alive. They stored it, and c1 heard “done”.',
+        holds: ({ run, at, shown }) =>
+          run.members.length === 5 &&
+          alive(run, shown) === 3 &&
+          asked(run, at) === leaderAt(run, at) &&
+          holders(run, shown, 1).length === 3 &&
+          isAnswered(run, at),
+      },
+    },
+    {
+      title: 'Two here, three there',
+      waits: 'the network to break',
+      when: asks('put x = 2'),
+      camera,
+      text: ({ run, at }) =>
+        `All five are back. Then the network breaks: ${names(run, cutOff(run))} are on one side, three machines on the other. c1 asks ${nameOf(run, asked(run, at))}, the leader: put x = 2.`,
+      question: {
+        ask: 'Will c1 hear “done” this time?',
+        choices: ['Yes: the leader decides', 'Yes: two machines have it', 'No'],
+        right: 2,
+      },
+      reveal: answeredAnd(becomes('leader')),
+      answer: ({ run, shown }) =>
+        `Two of five are no majority, so x = 2 does not count, and c1 gives up. The other three are a majority: they have chosen ${nameOf(run, leaderAt(run, shown))} as their leader.`,
+      assert: {
+        says: 'The old leader’s side has two machines, and no copy says 2. The other side has a new leader.',
+        holds: ({ run, at, shown }) =>
+          alive(run, at) === 5 &&
+          cutOff(run).length === 2 &&
+          cutOff(run).includes(asked(run, at)) &&
+          asked(run, at) === leaderAt(run, at) &&
+          !isAnswered(run, at) &&
+          holders(run, shown, 1).length === 5 &&
+          ![0, ...cutOff(run)].includes(leaderAt(run, shown)),
+      },
+    },
+    {
+      title: 'Together again',
+      waits: 'the network to be whole',
+      when: done('heal'),
+      camera: { ...camera, beforeMs: 1200 },
+      text: 'c2 has asked the new leader: put x = 3, and has heard “done”. Now the network is whole again.',
+      question: {
+        ask: 'What will the five copies say?',
+        choices: ['All say 2', 'All say 3', 'Two say 2, three say 3'],
+        right: 1,
+      },
+      reveal: copied(3, 5),
+      answer:
+        'What a majority has stored stays. Five machines cannot make two groups of three, so only one side can ever go on. That is why there are never two truths.',
+      assert: {
+        says: 'c2 heard “done” for x = 3. All five have 3 now, and no copy ever said 2.',
+        holds: ({ run, at, shown }) => {
+          const put = asks('put x = 3')(run, -1);
+          return (
+            who(run, put) === 'c2' &&
+            asked(run, put) === leaderAt(run, put) &&
+            isAnswered(run, put) &&
+            itsReturn(run, put) < at &&
+            holders(run, shown, 3).length === 5 &&
+            run.members.every(({ id }) => stateOf(run, id, shown).revision === 3)
+          );
+        },
+      },
+    },
+  ],
+  end: 'A leader, a term and a majority: these three ideas are the heart of *Raft*, the set of rules that these machines follow. The next lessons look closer.',
+};
+
+export const fromZero: readonly Lesson[] = [agree, oneDies, leader, term, majority];
