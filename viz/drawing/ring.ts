@@ -137,7 +137,9 @@ export class Ring {
     );
   }
 
+  /** All that it looks like is in attributes, so that it can be saved as it is. */
   draw(): void {
+    this.root.attr('stroke-width', 3).attr('stroke-linecap', 'round').attr('text-anchor', 'middle');
     this.drawLinks();
     this.drawMessages();
     this.drawMachines();
@@ -169,7 +171,7 @@ export class Ring {
     fill = this.palette.ink,
     weight = 500,
   ): void {
-    this.texts.push({ words, x, y, fill, 'font-size': size, 'font-weight': weight });
+    this.texts.push({ words, x, y, dy: '0.35em', fill, 'font-size': size, 'font-weight': weight });
   }
 
   private placeOf(lane: number): Point {
@@ -235,7 +237,7 @@ export class Ring {
       const stroke = outcome === Outcome.dropped ? palette.fault : groupColor(palette, group);
       const hasWords =
         this.plain === null ? group !== Group.heartbeat && group !== Group.client : group === Group.vote;
-      if (hasWords && rows.length <= 12 && share > 0.15)
+      if (hasWords && rows.length <= 12 && share > 0.15 && share < 0.85)
         this.write(messageChip(trace, messages, row).replace(/ term.*/, ''), cx, cy - 24, 18);
       const opacity = outcome === Outcome.dropped ? 1 - share * share : 1;
       return {
@@ -279,6 +281,9 @@ export class Ring {
           cx,
           cy,
           r: radius + 10,
+          fill: 'none',
+          stroke: groupColor(palette, Group.vote),
+          'stroke-width': 7,
           pathLength: 1,
           'stroke-dasharray': `${this.silenceOf(machine.id, sinceNs)} 1`,
           transform: `rotate(-90 ${cx} ${cy})`,
@@ -291,6 +296,7 @@ export class Ring {
         fill: state === 'leader' ? color : palette.background,
         stroke: color,
         'stroke-dasharray': isAway || state === 'down' ? '7 7' : 'none',
+        'stroke-width': 4,
         'aria-label': label,
         ...(plain === null ? { 'data-lane': machine.id, role: 'button', tabindex: 0 } : { role: 'img' }),
       };

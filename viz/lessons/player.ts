@@ -2,7 +2,7 @@
  * Takes somebody through a lesson beside its run: the text and the question, the stretch of time in view, and a curtain over what comes after.
  */
 import { momentText } from '../../sim/trace/moment_text.ts';
-import { type Child, h, replaceChildren } from '../drawing/dom.ts';
+import { button, type Child, h, replaceChildren } from '../drawing/dom.ts';
 import type { Plain } from '../drawing/ring.ts';
 import type { Session } from '../drawing/session.ts';
 import type { Timeline } from '../drawing/timeline.ts';
@@ -67,6 +67,11 @@ export class LessonPlayer {
     return steps[Math.min(this.place.step, steps.length - 1)]?.run ?? 0;
   }
 
+  /** The step that it begins at opens with its answer. */
+  skipQuestion(): void {
+    this.chosen.set(this.place.step, -1);
+  }
+
   /** Takes its place on the page of a run. */
   attach(parts: RunParts): void {
     this.parts = parts;
@@ -82,7 +87,13 @@ export class LessonPlayer {
       parts.page.classList.add('from-zero');
       parts.page.querySelector('h1')?.replaceChildren('How machines agree');
       parts.showStage(plain);
-    }
+    } else if (below === null && document.documentElement.classList.contains('presenting'))
+      parts.showStage(null);
+    // A clicker works wherever the last click has left the keyboard.
+    parts.page.addEventListener(
+      'keydown',
+      (event) => event.key.startsWith('Page') && this.panel.onKey(event),
+    );
     this.panel.element.focus({ preventScroll: true });
   }
 
@@ -203,7 +214,7 @@ export interface RunParts {
   /** Says a sentence in the live region. */
   readonly announce: (words: string) => void;
   /** The stage in the place of the lanes, with no more than a beginner knows of. */
-  readonly showStage: (plain: Plain) => void;
+  readonly showStage: (plain: Plain | null) => void;
   /** Shows a second run below the first; what looks at it. */
   readonly compareWith: (model: RunModel) => Session;
 }
@@ -228,6 +239,7 @@ class LessonPanel {
   /** Where each run is left, in virtual ns. */
   private readonly ends: readonly number[];
   private readonly actions: LessonActions;
+  private writeNotes = (): void => undefined;
 
   constructor(lesson: Lesson, ends: readonly number[], actions: LessonActions) {
     this.lesson = lesson;
@@ -238,7 +250,7 @@ class LessonPanel {
   }
 
   /** Letters and digits answer; arrows go on and back, and so do the keys of a clicker. */
-  private onKey(event: KeyboardEvent): void {
+  onKey(event: KeyboardEvent): void {
     const { key } = event;
     const all = (selector: string) => this.element.querySelectorAll<HTMLElement>(selector);
     const number = key.length === 1 ? 'abcd1234'.indexOf(key.toLowerCase()) % 4 : -1;
@@ -265,12 +277,26 @@ class LessonPanel {
         h('a', { href: '#lessons' }, 'Lessons'),
         ` \u203a ${number} of ${lessons.length}`,
       ),
+      button(
+        'Notes',
+        'Notes for the speaker, in a window of their own',
+        () => this.openNotes(),
+        'plain lesson-notes',
+      ),
       h('h2', { id: 'lesson-title' }, lesson.title),
       progress(lesson, place.step, actions.goTo),
       ...body,
     );
+    this.writeNotes = () => speakerNotes.write(notesOf(lesson, place, scene), (event) => this.onKey(event));
+    this.writeNotes();
     this.element.scrollTop = 0;
     this.element.querySelector('.lesson-answer')?.scrollIntoView({ block: 'nearest' });
+  }
+
+  private openNotes(): void {
+    speakerNotes.open();
+    this.writeNotes();
+    this.element.focus({ preventScroll: true });
   }
 
   private step(step: LessonStep, scene: Scene, place: Place): Child[] {
@@ -457,6 +483,53 @@ function answer(step: LessonStep, scene: Scene, chosen: number | null, isPlain: 
     ),
   );
 }
+
+/** What the speaker knows and the audience does not yet: the right choice, why, and what comes next. */
+function notesOf(
+  { title, steps, end }: Lesson,
+  { step: at, chosen }: Place,
+  scene: Scene | undefined,
+): Child[] {
+  const step = steps[at];
+  const told = (text: string): HTMLElement => h('p', {}, ...withNewWords(text));
+  if (step === undefined || scene === undefined) return [h('h1', {}, title), told(end)];
+  const { ask, choices, right } = step.question;
+  const letter = String.fromCharCode(65 + choiceOrder(step).indexOf(right));
+  return [
+    h('h1', {}, `${at + 1} of ${steps.length}: ${step.title}`),
+    told(say(step.text, scene)),
+    h('h2', {}, say(ask, scene)),
+    h(
+      'p',
+      {},
+      h('mark', {}, `${letter}: ${say(choices[right] ?? '', scene)}`),
+      chosen === null ? ' (not shown yet)' : '',
+    ),
+    told(say(step.answer, scene)),
+    h('p', {}, `Next: ${steps[at + 1]?.title ?? 'what to take home'}`),
+  ];
+}
+
+/** A second window, for the speaker's own screen. It stays from lesson to lesson, and the keys work in it, too. */
+class SpeakerNotes {
+  private window: Window | null = null;
+
+  open(): void {
+    this.window = open('', 'detcd-notes', 'popup,width=560,height=720');
+  }
+
+  write(notes: readonly Child[], onKey: (event: KeyboardEvent) => void): void {
+    if (this.window?.closed !== false) return;
+    const { document: page } = this.window;
+    page.title = 'Notes \u00b7 detcd';
+    page.documentElement.style.cssText =
+      'font: 19px/1.45 system-ui, sans-serif; padding: 0 1em; color-scheme: light dark';
+    page.onkeydown = onKey;
+    replaceChildren(page.body, ...notes);
+  }
+}
+
+const speakerNotes = new SpeakerNotes();
 
 const sweepMs = 700;
 

@@ -63,6 +63,8 @@ export class Workshop {
   underway: Underway | null = null;
   /** What is wrong with the link that brought the run that is shown; null for nothing. */
   mismatch: string | null = null;
+  /** The run came from a file of the person's, and the address says nothing of it. */
+  isDropped = false;
   private readonly host: WorkshopHost;
   /** How often the page has left what it showed. */
   private left = 0;
@@ -91,6 +93,7 @@ export class Workshop {
   /** Nothing is shown any more. */
   leave(): void {
     this.left++;
+    this.isDropped = false;
     this.underway?.live.close();
     this.underway = null;
     this.branches = null;

@@ -109,16 +109,18 @@ class App {
   }
 
   private openFile(file: File): void {
-    this.load(file.name, async () => new Uint8Array(await file.arrayBuffer()));
+    this.load(file.name, async () => new Uint8Array(await file.arrayBuffer()), true);
   }
 
-  private load(name: string, bytes: (progress: Progress) => Promise<Uint8Array>): void {
+  private load(name: string, bytes: (progress: Progress) => Promise<Uint8Array>, isDropped = false): void {
     prepareReading();
     const number = this.loads + 1;
     this.whileLoading(name, async (progress) => {
       const read = await bytes(progress);
       const model = await readRunFile(read, progress);
-      if (number === this.loads) this.workshop.adopt({ model, bytes: read }, new URL(location.href));
+      if (number !== this.loads) return model;
+      this.workshop.adopt({ model, bytes: read }, new URL(location.href));
+      this.workshop.isDropped = isDropped;
       return model;
     });
   }

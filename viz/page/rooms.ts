@@ -44,7 +44,8 @@ export class Rooms {
     const asked = ++this.asked;
     const lesson = words.get('lesson');
     const swarm = words.get('swarm') ?? words.get('fleet');
-    if (lesson !== null) this.openLesson(lesson, Number(words.get('step') ?? '1') - 1);
+    if (lesson !== null)
+      this.openLesson(lesson, Number(words.get('step') ?? '1') - 1, words.has('shown') || words.has('embed'));
     else if (words.has('lessons')) this.host.show(lessonsPage(), 'Lessons \u00b7 detcd');
     else if (words.has('gallery')) this.later(asked, 'Known bugs', fetchGallery().then(galleryPage));
     else if (swarm !== null) this.openSwarm(asked, swarm);
@@ -76,7 +77,8 @@ export class Rooms {
     }
   }
 
-  private openLesson(id: string, step: number): void {
+  /** `isShown`: with the step's answer. */
+  private openLesson(id: string, step: number, isShown: boolean): void {
     const lesson = findLesson(id);
     if (lesson === undefined) {
       const known = lessons.map((each) => each.id).join(', ');
@@ -87,6 +89,7 @@ export class Rooms {
     this.host.whileLoading(lesson.title, async (progress) => {
       const models = this.player?.lesson === lesson ? this.player.models : await loadLesson(lesson, progress);
       this.player = this.playerOf(lesson, models, at);
+      if (isShown) this.player.skipQuestion();
       return this.player.model;
     });
   }

@@ -155,12 +155,20 @@ function lateStage(
   lanes: HTMLElement,
 ): (use: (stage: Stage) => void) => void {
   let stage: Promise<Stage> | null = null;
-  const host = { lanes, live: workshop.underway?.live ?? null, actOn: controls.actOn.bind(controls) };
+  const asked = linkWords(new URL(location.href));
+  const address = async (): Promise<URL | null> =>
+    workshop.isDropped && (await workshop.whyNot()) !== null ? null : runAddress(workshop);
+  const host = {
+    lanes,
+    live: workshop.underway?.live ?? null,
+    actOn: controls.actOn.bind(controls),
+    address,
+  };
   const withStage = (use: (stage: Stage) => void): void => {
     stage ??= import('../panels/stage.ts').then((module) => new module.Stage(session, theme, host));
     stage.then(use, () => (stage = null));
   };
-  if (linkWords(new URL(location.href)).has('stage')) withStage((made) => made.toggle());
+  if (asked.has('stage') || asked.has('embed')) withStage((made) => made.toggle());
   return withStage;
 }
 
@@ -203,6 +211,24 @@ function announceChanges(session: Session, say: (words: string) => void): void {
   });
 }
 
+/** The address that makes the run again; where that can't be done, the address as it is. */
+async function runAddress(workshop: Workshop): Promise<URL> {
+  const address = new URL(location.href);
+  const words = await workshop.linkWords();
+  if (words !== null) {
+    address.search = '';
+    address.hash = words.toString();
+  }
+  return address;
+}
+
+/** Says for a moment that it worked. `say` tells those who do not see it. */
+function showCopied(): void {
+  const note = h('p', { class: 'copied', 'aria-hidden': 'true' }, '\u2713 Link copied');
+  document.querySelector('.run')?.append(note);
+  setTimeout(() => note.remove(), 2500);
+}
+
 /** Puts a link to exactly this view into the address and the clipboard. */
 async function copyLink(
   session: Session,
@@ -210,15 +236,9 @@ async function copyLink(
   theme: Theme,
   say: (words: string) => void,
 ): Promise<void> {
-  const address = new URL(location.href);
-  const words = await workshop.linkWords();
-  if (words !== null) {
-    address.search = '';
-    address.hash = words.toString();
-  }
-  const link = linkTo(address, session, theme.name);
+  const link = linkTo(await runAddress(workshop), session, theme.name);
   if (!session.live) history.replaceState(null, '', link);
-  navigator.clipboard?.writeText(link).catch(() => undefined);
+  navigator.clipboard?.writeText(link).then(showCopied, () => undefined);
   say(
     session.live ? 'A link to the run until now is in the clipboard' : 'The address is a link to this view',
   );

@@ -4,7 +4,8 @@
  *     heartbeats ......  a crash   silence ......  votes, there and back   heartbeats ......
  *     half real time     rests     half real time  a second for each way   half real time
  *
- * A live run goes on only as far as the stage needs it. In a lesson the film stops where the question is asked.
+ * A live run goes on only as far as the stage needs it. In a lesson the film stops where the question is asked. A link may name the moment at which
+ * it rests (`t`, in ns), and ask for nothing but the stage (`embed`).
  */
 import { Kind, roleNames } from '../../sim/trace/kinds.ts';
 import { momentText } from '../../sim/trace/moment_text.ts';
@@ -15,6 +16,8 @@ import { palettes, type Theme } from '../drawing/theme.ts';
 import { eventSentence } from '../model/event_words.ts';
 import { Group, messagesTouching, visibleEndNs } from '../model/messages.ts';
 import type { RunModel } from '../model/run_model.ts';
+import { linkWords } from '../model/run_source.ts';
+import { reasonOf } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 import '../style/stage.css';
 
@@ -113,6 +116,35 @@ interface StageHost {
     until(holds: () => boolean, forNs: number): Promise<void>;
   } | null;
   readonly actOn: (lane: number, atNs: number) => void;
+  /** The address that leads to this run; null if there is none. */
+  readonly address: () => Promise<URL | null>;
+}
+
+/** Large type and no tools, on the whole screen. It belongs to the window and not to a run: it lasts from one lesson to the next. */
+function present(): void {
+  const root = document.documentElement;
+  const leave = (): void => {
+    root.classList.remove('presenting');
+    place.remove();
+    removeEventListener('keydown', onKey, true);
+    if (document.fullscreenElement !== null) void document.exitFullscreen();
+  };
+  const onKey = (event: KeyboardEvent): void => {
+    if (event.key !== 'Escape' || document.querySelector('dialog[open], .act-menu:not([hidden])') !== null)
+      return;
+    event.stopPropagation();
+    leave();
+  };
+  const leaver = button('\u00d7', 'Stop presenting (Esc)', leave, 'plain leave-presenting');
+  const place = h('nav', { 'aria-label': 'Presenting' }, leaver);
+  root.classList.add('presenting');
+  document.body.append(place);
+  addEventListener('keydown', onKey, true);
+  // Where the browser refuses, the window has to do.
+  if (document.fullscreenEnabled) root.requestFullscreen().catch(() => undefined);
+  (
+    document.querySelector<HTMLElement>('.lesson') ?? document.querySelector<HTMLElement>('.ring-view')
+  )?.focus();
 }
 
 export class Stage {
@@ -143,6 +175,8 @@ export class Stage {
     onclick: () => this.play(!this.isPlaying),
   });
   private plain: Plain | null = null;
+  /** What the link asks for; the moment holds for the first look only. */
+  private readonly words = linkWords(new URL(location.href));
   private atNs = 0;
   private isPlaying = false;
   private isFetching = false;
@@ -165,6 +199,8 @@ export class Stage {
       this.slider,
       this.clock,
       this.speed,
+      button('Share', 'Share this moment: link, QR code, picture, clip', () => void this.share()),
+      button('Present', 'Present: large type, full screen', present, 'plain ring-present'),
       button('Lanes', 'Lanes again (S)', () => this.toggle(), 'plain ring-tool'),
     );
     this.element = h(
@@ -201,8 +237,43 @@ export class Stage {
     host.lanes.after(element);
     host.live?.pause();
     this.atNs = host.live === null ? session.window.startNs : session.model.durationNs;
-    if (host.lanes.closest('.in-lesson') === null) element.focus();
-    this.follow();
+    // A frame must not take the keyboard from the page around it.
+    if (this.words.has('embed')) element.closest('.run')?.classList.add('embedded');
+    else if (host.lanes.closest('.in-lesson') === null) element.focus();
+    const linkedNs = Number(this.words.get('t') ?? Number.NaN);
+    this.words.delete('t');
+    if (linkedNs >= 0) this.restAt(linkedNs);
+    else this.follow();
+  }
+
+  private async share(): Promise<void> {
+    this.play(false);
+    const { session, theme, plain, endNs } = this;
+    const [{ model }, atNs, speed] = [session, Math.ceil(this.atNs), Number(this.speed.value)];
+    try {
+      const [{ openSharing }, address] = await Promise.all([import('./stage_share.ts'), this.host.address()]);
+      const film = {
+        model,
+        plain,
+        atNs,
+        endNs,
+        palette: palettes[theme.name],
+        link: address === null ? null : this.linkTo(address, atNs),
+        newsAt: (ns: number) => newsAt(model, ns, plain),
+        after: (ns: number, elapsedMs: number) => filmAfter(model, ns, elapsedMs * speed, plain),
+      };
+      openSharing(film, this.element);
+    } catch (error) {
+      this.news.textContent = `It cannot be shared: ${reasonOf(error)}`;
+    }
+  }
+
+  private linkTo(address: URL, atNs: number): string {
+    const words = new URLSearchParams(address.hash.slice(1));
+    for (const name of ['stage', 't', 'shown', 'sel']) words.delete(name);
+    words.set('t', String(atNs));
+    const isAnswered = document.querySelector('.lesson-answer') !== null;
+    return new URL(`#${words.toString()}${isAnswered ? '&shown' : ''}&stage`, address).href;
   }
 
   private get isInLesson(): boolean {

@@ -1,0 +1,131 @@
+import { readFileSync } from 'node:fs';
+import { generate } from 'lean-qr/nano';
+import { GifReader } from 'omggif';
+import type { Page } from 'playwright-core';
+import { PNG } from 'pngjs';
+import { expect, it } from 'vitest';
+import { accessProblems } from './access.ts';
+import { axeViolations } from './axe.ts';
+import { describePage } from './page_stage.ts';
+
+const still = { reducedMotion: 'reduce' } as const;
+
+const machines = (page: Page): Promise<string[]> =>
+  page.evaluate(`[...document.querySelectorAll('.ring-machines circle')].map(({ ariaLabel }) => ariaLabel)`);
+
+async function saved(page: Page, kind: string): Promise<Buffer> {
+  const [download] = await Promise.all([
+    page.waitForEvent('download'),
+    page.getByRole('button', { name: `Save as ${kind}` }).click(),
+  ]);
+  return readFileSync(await download.path());
+}
+
+/** The share of pixels that a person would tell apart. */
+function unlike(one: Uint8Array, other: Uint8Array): number {
+  return one.filter((channel, at) => Math.abs(channel - (other[at] as number)) > 64).length / one.length;
+}
+
+describePage('for those who teach', (stage) => {
+  it('a presenter has large type and no tools from lesson to lesson, and notes that the audience does not see', async () => {
+    const { page, errors } = await stage.browser.open(`${stage.home}#lesson=majority&step=3`, still);
+    const size = (): Promise<number> =>
+      page.evaluate(`parseFloat(getComputedStyle(document.querySelector('.lesson')).fontSize)`);
+    await page.waitForSelector('.choice:enabled');
+    const usual = await size();
+    await page.getByRole('button', { name: /^Present/ }).click();
+    await page.waitForFunction('document.fullscreenElement !== null');
+    expect(await size()).toBeGreaterThan(usual);
+    expect([...(await accessProblems(page)), ...(await axeViolations(page))]).toEqual([]);
+    const [notes] = await Promise.all([
+      page.waitForEvent('popup'),
+      page.getByRole('button', { name: /^Notes/ }).click(),
+    ]);
+    expect(await notes.locator('mark').textContent()).toMatch(/^[ABC]: All say 3$/);
+    expect(await page.locator('.lesson-answer').count()).toBe(0);
+    await notes.keyboard.press('PageDown');
+    await page.waitForSelector('.lesson-answer');
+    await page.locator('.ring-go').focus();
+    await page.keyboard.press('PageDown');
+    await page.waitForSelector('.lesson-home');
+    await page.keyboard.press('PageDown');
+    await notes.getByRole('heading', { name: '1 of 4: A timer runs out' }).waitFor();
+    await page.waitForSelector('.ring-logs rect');
+    expect(await page.locator('.buttons').isVisible()).toBe(false);
+    await page.keyboard.press('Escape');
+    await page.waitForSelector('.buttons');
+    expect(errors).toEqual([]);
+    await notes.close();
+    await page.close();
+  });
+
+  it('a link and its QR code lead to this very moment, say that they were copied, and fit into a frame', async () => {
+    const { page, errors } = await stage.browser.open(`${stage.home}#scenario=lesson-election&seed=1`, still);
+    await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
+    // It is there for a moment only: a slow machine could look too late.
+    await page.evaluate(`new MutationObserver(() => { window.wasSeen ||= document.querySelector('.copied')?.checkVisibility(); })
+      .observe(document.body, { childList: true, subtree: true })`);
+    await page.getByRole('button', { name: /^Copy a link/ }).click();
+    await page.waitForFunction('window.wasSeen');
+    await page.keyboard.press('s');
+    await page.locator('.ring-bar input').fill('3456');
+    const there = await machines(page);
+    expect(there.join()).toContain('down');
+    await page.getByRole('button', { name: /^Share/ }).click();
+    await page.getByRole('button', { name: 'Copy the link' }).click();
+    await page.getByText('\u2713 Copied').waitFor();
+    const link = await page.evaluate<string>('navigator.clipboard.readText()');
+    const code = generate(link);
+    const path = (await page.locator('.share-links path').getAttribute('d')) ?? '';
+    const squares = Array.from(
+      { length: code.size ** 2 },
+      (_, at) => [at % code.size, Math.floor(at / code.size)] as const,
+    );
+    expect(squares.filter(([x, y]) => code.get(x, y) !== path.includes(`M${x} ${y}h`))).toEqual([]);
+    expect([...(await accessProblems(page)), ...(await axeViolations(page))]).toEqual([]);
+    const frame = await page.getByRole('textbox', { name: /^Frame/ }).inputValue();
+    expect(frame.replaceAll('&amp;', '&')).toContain(`src="${link}&embed"`);
+    await page.goto('about:blank');
+    await page.goto(`${link}&embed`);
+    await page.waitForSelector('.ring-machines circle');
+    expect([await machines(page), await page.locator('.ring-bar b').textContent()]).toEqual([
+      there,
+      '3.456 s',
+    ]);
+    expect(await page.locator('button:visible, input:visible, a:visible').allTextContents()).toEqual([
+      'Play',
+    ]);
+    expect(errors).toEqual([]);
+    await page.close();
+  });
+
+  it('a moment is saved as SVG and PNG, and a passage as a GIF that ends with the same picture', async () => {
+    const { page, errors } = await stage.browser.open(`${stage.home}#lesson=leader&shown&theme=dark`, still);
+    await page.getByRole('button', { name: /^Share/ }).click();
+    expect(await page.getByRole('textbox', { name: 'Link' }).inputValue()).toMatch(
+      /#lesson=leader.*&t=\d+&shown&stage$/,
+    );
+    expect((await saved(page, 'SVG')).toString()).toMatch(/^<svg xmlns=.*>n2 becomes leader<.*>follower</s);
+    const png = PNG.sync.read(await saved(page, 'PNG'));
+    const from = page.getByRole('spinbutton', { name: /from second/ });
+    await from.fill('9');
+    await page.getByRole('button', { name: 'Save as GIF' }).click();
+    await page.getByText(/^Not saved: a clip goes from an earlier/).waitFor();
+    await from.fill('1.7');
+    const gif = new GifReader(await saved(page, 'GIF'));
+    expect([gif.width, png.width]).toEqual([880, 1760]);
+    expect(gif.numFrames()).toBeGreaterThan(4);
+    expect(gif.frameInfo(1).width).toBeLessThan(gif.width);
+    const pixels = new Uint8Array(4 * gif.width * gif.height);
+    const halved = pixels.map((_, at) => {
+      const [x, y] = [(at >> 2) % gif.width, Math.floor((at >> 2) / gif.width)];
+      return png.data[4 * (2 * y * png.width + 2 * x) + (at & 3)] as number;
+    });
+    gif.decodeAndBlitFrameRGBA(0, pixels);
+    const atFirst = unlike(pixels, halved);
+    for (let frame = 1; frame < gif.numFrames(); frame++) gif.decodeAndBlitFrameRGBA(frame, pixels);
+    expect(unlike(pixels, halved)).toBeLessThan(Math.min(0.005, atFirst / 2));
+    expect(errors).toEqual([]);
+    await page.close();
+  });
+});

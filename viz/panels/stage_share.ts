@@ -1,0 +1,284 @@
+/**
+ * Takes the stage elsewhere: a link and a QR code of this moment, a frame for a page of one's own, a picture, and a passage as a GIF. All of it is
+ * made in the browser, and fetched when somebody first asks.
+ *
+ * A GIF has 256 colours and no real compression of motion. So its colours are those of the theme with their soft edges, and a frame holds only
+ * the box around what has changed, with all else in it transparent.
+ */
+import { generate } from 'lean-qr/nano';
+import { GifWriter } from 'omggif';
+import { button, download, h, replaceChildren, svg } from '../drawing/dom.ts';
+import { type Plain, Ring } from '../drawing/ring.ts';
+import { inkOn, type Palette, type Rgb, rgbOf } from '../drawing/theme.ts';
+import type { RunModel } from '../model/run_model.ts';
+import { reasonOf } from '../model/text.ts';
+import { type Picture, pngOf } from './svg_picture.ts';
+
+/** What is on the stage when it is shared. */
+export interface Film {
+  readonly model: RunModel;
+  readonly palette: Palette;
+  readonly plain: Plain | null;
+  readonly atNs: number;
+  /** Nothing later may be shown. */
+  readonly endNs: number;
+  /** Null for a run that no address leads to. */
+  readonly link: string | null;
+  readonly newsAt: (atNs: number) => string;
+  /** Where it is after so much real time. */
+  readonly after: (atNs: number, elapsedMs: number) => number;
+}
+
+/** Opens a dialog, which takes itself away again. */
+export function openSharing(film: Film, place: HTMLElement): void {
+  const status = h('p', { class: 'share-status', role: 'status' });
+  const dialog = h(
+    'dialog',
+    { class: 'help share', 'aria-labelledby': 'share-title', onclose: () => dialog.remove() },
+    h(
+      'div',
+      { class: 'head-line' },
+      h('h2', { id: 'share-title' }, 'Share this moment'),
+      button('\u00d7', 'Close', () => dialog.close(), 'close'),
+    ),
+    film.link === null
+      ? h('p', {}, 'This run came from a file and cannot be made again here, so no link leads to it.')
+      : links(film.link, status),
+    ...files(film, status),
+    status,
+  );
+  place.append(dialog);
+  dialog.showModal();
+}
+
+// --- links
+
+function links(link: string, status: HTMLElement): HTMLElement {
+  const frame = `<iframe src="${link.replaceAll('&', '&amp;')}&amp;embed" width="${width}" height="${height}" title="detcd" style="border:0"></iframe>`;
+  const line = (name: string, value: string): HTMLElement => {
+    const field = h('input', { type: 'text', readonly: true, value });
+    const copy = async (): Promise<void> => {
+      field.select();
+      try {
+        await navigator.clipboard.writeText(value);
+        replaceChildren(status, h('b', {}, '\u2713 Copied'), ` the ${name.toLowerCase()}`);
+      } catch {
+        status.textContent = 'The browser did not let the page copy. The text is selected: copy it yourself.';
+      }
+    };
+    const copier = button('Copy', `Copy the ${name.toLowerCase()}`, () => void copy());
+    return h('div', { class: 'share-line' }, h('label', {}, name, field), copier);
+  };
+  const lines = h('div', {}, line('Link', link), line('Frame for a slide or a page', frame));
+  return h('div', { class: 'share-links' }, qrCode(link), lines);
+}
+
+/** Black on white in every theme, with the margin that readers need. */
+function qrCode(link: string): Element {
+  try {
+    const code = generate(link);
+    let path = '';
+    for (let y = 0; y < code.size; y++)
+      for (let x = 0; x < code.size; x++) if (code.get(x, y)) path += `M${x} ${y}h1v1h-1z`;
+    const viewBox = `-4 -4 ${code.size + 8} ${code.size + 8}`;
+    return svg(
+      'svg',
+      { viewBox, role: 'img', 'aria-label': 'The link as a QR code' },
+      svg('path', { d: path }),
+    );
+  } catch {
+    return h('p', { class: 'quiet' }, 'The link is too long for a QR code.');
+  }
+}
+
+// --- files
+
+const usualClipNs = 3e9;
+
+function files(film: Film, status: HTMLElement): HTMLElement[] {
+  const { info } = film.model;
+  const tell = (words: string): void => void (status.textContent = words);
+  const saver = (kind: string, make: () => Blob | Promise<Blob>): HTMLElement => {
+    const name = `${info.scenario}-stage.${kind.toLowerCase()}`.replaceAll(/[^\w.-]+/g, '-');
+    const save = async (): Promise<void> => {
+      try {
+        const blob = await make();
+        download(name, blob);
+        tell(`${name}: ${Math.ceil(blob.size / 1000)} kB`);
+      } catch (error) {
+        tell(`Not saved: ${reasonOf(error)}`);
+      }
+    };
+    return button(kind, `Save as ${kind}`, () => void save());
+  };
+  const toNs = Math.min(film.endNs, film.atNs + usualClipNs);
+  const [from, to] = [toNs > film.atNs ? film.atNs : Math.max(0, toNs - usualClipNs), toNs].map((ns) =>
+    h('input', { type: 'number', min: 0, step: 'any', value: Math.ceil(ns / 1e6) / 1000 }),
+  ) as [HTMLInputElement, HTMLInputElement];
+  const clip = (): Promise<Blob> =>
+    gifOf(film, framesOf(film, from.valueAsNumber * 1e9, to.valueAsNumber * 1e9), (done, of) => {
+      if (!status.isConnected) throw new Error('the dialog was closed');
+      tell(`Picture ${done} of ${of}`);
+    });
+  return [
+    h(
+      'div',
+      { class: 'share-line' },
+      h('span', {}, 'This picture'),
+      saver('SVG', () => new Blob([pictureAt(film, film.atNs).text], { type: 'image/svg+xml' })),
+      saver('PNG', () => pngOf(pictureAt(film, film.atNs))),
+    ),
+    h(
+      'div',
+      { class: 'share-line' },
+      h('label', {}, 'Clip from second', from),
+      h('label', {}, 'to second', to),
+      saver('GIF', clip),
+    ),
+  ];
+}
+
+const width = 880;
+const height = 540;
+const newsHeight = 52;
+
+/** The stage with its headline, as a file that needs no style sheet. */
+function pictureAt({ model, palette, plain, newsAt }: Film, atNs: number): Picture {
+  const ring = svg('svg', { y: newsHeight, width, height: height - newsHeight - 6 }) as SVGSVGElement;
+  new Ring(ring, model, atNs, { palette, plain, isUpright: false }).draw();
+  const words = newsAt(atNs);
+  const size = Math.min(22, (1.5 * width) / words.length);
+  const news = svg('text', { x: width / 2, y: 36, fill: palette.ink, 'font-size': size, 'font-weight': 600 });
+  news.textContent = words;
+  const whole = svg(
+    'svg',
+    {
+      width,
+      height,
+      viewBox: `0 0 ${width} ${height}`,
+      'text-anchor': 'middle',
+      'font-family': getComputedStyle(document.body).fontFamily,
+    },
+    svg('rect', { width, height, fill: palette.background }),
+    news,
+    ring,
+  );
+  return { text: new XMLSerializer().serializeToString(whole), width, height };
+}
+
+// --- clips
+
+const frameMs = 50;
+const clipMsMax = 40_000;
+/** So long the last picture stays before the clip begins again. */
+const restMs = 1500;
+
+/** The moment of each frame. Throws an Error whose message is for people. */
+function framesOf({ after, endNs }: Film, fromNs: number, untilNs: number): number[] {
+  const toNs = Math.min(endNs, untilNs);
+  if (!(fromNs >= 0 && fromNs < toNs))
+    throw new Error(
+      `a clip goes from an earlier to a later second, between 0 and ${(endNs / 1e9).toFixed(3)}`,
+    );
+  const frames: number[] = [];
+  for (let atNs = fromNs; atNs < toNs; atNs = after(atNs, frameMs)) {
+    if (frames.push(atNs) * frameMs > clipMsMax)
+      throw new Error(
+        `in slow motion that takes more than ${clipMsMax / 1000} s: choose less, or a higher speed`,
+      );
+  }
+  return [...frames, toNs];
+}
+
+const transparent = 255;
+
+async function gifOf(
+  film: Film,
+  frames: readonly number[],
+  progress: (done: number, of: number) => void,
+): Promise<Blob> {
+  const context = h('canvas', { width, height }).getContext('2d', { willReadFrequently: true });
+  if (context === null) throw new Error('this browser does not draw on a canvas');
+  const colors = new Colors(film.palette);
+  const bytes: number[] = [];
+  const gif = new GifWriter(bytes, width, height, { loop: 0, palette: colors.table() });
+  const shown = new Uint8Array(width * height).fill(transparent);
+  for (const [number, atNs] of frames.entries()) {
+    progress(number + 1, frames.length);
+    const image = new Image();
+    image.src = `data:image/svg+xml,${encodeURIComponent(pictureAt(film, atNs).text)}`;
+    await image.decode(); // oxlint-disable-line no-await-in-loop -- each frame is told by the one before
+    context.drawImage(image, 0, 0);
+    const pixels = new Uint32Array(context.getImageData(0, 0, width, height).data.buffer);
+    const { box, indexes } = changeTo(colors.indexesOf(pixels), shown);
+    const delay = (number === frames.length - 1 ? restMs : frameMs) / 10;
+    gif.addFrame(...box, indexes, { delay, transparent, disposal: 1 });
+  }
+  return new Blob([Uint8Array.from(bytes.slice(0, gif.end()))], { type: 'image/gif' });
+}
+
+type Box = readonly [x: number, y: number, width: number, height: number];
+
+/** Makes `shown` the next picture, and returns what that took: one pixel at least. */
+function changeTo(next: Uint8Array, shown: Uint8Array): { box: Box; indexes: number[] } {
+  let [left, top, right, bottom] = [width - 1, height - 1, 0, 0];
+  for (let at = 0; at < next.length; at++) {
+    if (next[at] === shown[at]) continue;
+    const [x, y] = [at % width, Math.floor(at / width)];
+    [left, top, right, bottom] = [Math.min(left, x), Math.min(top, y), Math.max(right, x), y];
+  }
+  const box: Box = [left, top, Math.max(1, right - left + 1), Math.max(1, bottom - top + 1)];
+  const indexes: number[] = [];
+  for (let y = top; y < top + box[3]; y++) {
+    for (let at = y * width + left; at < y * width + left + box[2]; at++)
+      indexes.push(next[at] === shown[at] ? transparent : (next[at] as number));
+  }
+  shown.set(next);
+  return { box, indexes };
+}
+
+/** Every colour of the theme on its way into the background, and into the ink that is written on it. */
+class Colors {
+  private readonly all: readonly Rgb[];
+  private readonly known = new Map<number, number>();
+
+  constructor({ background, ink, muted, line, fault, faultText, groups, terms }: Palette) {
+    const blends = (color: string, under: string, shares: readonly number[]): Rgb[] => {
+      const [[r, g, b], [r0, g0, b0]] = [rgbOf(color), rgbOf(under)];
+      return shares.map((share) => [r0 + (r - r0) * share, g0 + (g - g0) * share, b0 + (b - b0) * share]);
+    };
+    this.all = [
+      rgbOf(background),
+      ...[ink, muted, line, fault, faultText, ...groups, ...terms].flatMap((color) =>
+        blends(color, background, [0.12, 0.4, 0.7, 1]),
+      ),
+      ...[...groups, ...terms].flatMap((color) => blends(inkOn(color), color, [0.35, 0.7, 1])),
+    ];
+  }
+
+  table(): number[] {
+    return Array.from({ length: 256 }, (_, at) =>
+      (this.all[at] ?? []).reduce((sum: number, channel) => sum * 256 + Math.round(channel), 0),
+    );
+  }
+
+  /** `pixels`: red in the lowest byte. */
+  indexesOf(pixels: Uint32Array): Uint8Array {
+    const indexes = new Uint8Array(pixels.length);
+    for (let at = 0, index = 0; at < pixels.length; at++) {
+      const pixel = pixels[at] as number;
+      if (at === 0 || pixel !== pixels[at - 1]) index = this.known.get(pixel) ?? this.nearest(pixel);
+      indexes[at] = index;
+    }
+    return indexes;
+  }
+
+  private nearest(pixel: number): number {
+    const distances = this.all.map(([r, g, b]) =>
+      Math.hypot(r - (pixel & 255), g - ((pixel >> 8) & 255), b - ((pixel >> 16) & 255)),
+    );
+    const index = distances.indexOf(Math.min(...distances));
+    this.known.set(pixel, index);
+    return index;
+  }
+}
