@@ -9,6 +9,7 @@ import {
   event,
   type Find,
   laneOf,
+  lastBefore,
   leaderAt,
   type Lesson,
   nameOf,
@@ -26,6 +27,21 @@ function away(run: RunModel): number {
 }
 
 const leaderSaves: Find = event('snapshotSaved', (run, at) => leaderAt(run, at) === laneOf(run, at));
+
+/** As the scenario sets them. */
+const [snapshotCount, kept] = [20, 5];
+const savedAt = (run: RunModel, at: number): number => arg(run, at, 'snapshotSaved', 'index');
+
+/** Up to which entry the leader has thrown its log away, at an event. */
+function goneUpTo(run: RunModel, at: number): number {
+  return savedAt(run, lastBefore(run, 'snapshotSaved', leaderAt(run, at), at + 1)) - kept;
+}
+
+/** The last entry in the log of the member that is away. */
+function logEnd(run: RunModel, at: number): number {
+  const append = lastBefore(run, 'append', away(run), at);
+  return arg(run, append, 'append', 'firstIndex') + arg(run, append, 'append', 'count') - 1;
+}
 
 export const snapshotInstall: Lesson = {
   id: 'snapshot',
@@ -50,12 +66,11 @@ export const snapshotInstall: Lesson = {
         right: 1,
       },
       reveal: leaderSaves,
-      answer: ({ run, at, shown }) =>
-        `A log that only grows fills every disk. Here a snapshot is taken every 20 entries and 5 are kept behind it (etcd: 100,000 and 5,000). The next one is at ${arg(run, shown, 'snapshotSaved', 'index')}: what came before ${arg(run, at, 'snapshotSaved', 'index')} is gone.`,
+      answer: ({ run, shown }) =>
+        `A log that only grows fills every disk. Here a snapshot is taken when more than ${snapshotCount} entries have come since the last, and its last ${kept} stay in the log (etcd: 100,000 and 5,000). The next one is at ${savedAt(run, shown)}: the entries up to ${goneUpTo(run, shown)} are gone then.`,
       assert: {
-        says: 'The snapshots are more than 20 entries apart.',
-        holds: ({ run, at, shown }) =>
-          arg(run, shown, 'snapshotSaved', 'index') - arg(run, at, 'snapshotSaved', 'index') > 20,
+        says: `The snapshots are ${snapshotCount + 1} entries apart.`,
+        holds: ({ run, at, shown }) => savedAt(run, shown) - savedAt(run, at) === snapshotCount + 1,
       },
     },
     {
@@ -64,7 +79,7 @@ export const snapshotInstall: Lesson = {
       when: done('heal'),
       camera: { beforeMs: 150, afterMs: 20 },
       text: ({ run, at }) =>
-        `${nameOf(run, away(run))} is back. Its log ends near ${stateOf(run, away(run), at).commit}; the leader is at ${stateOf(run, leaderAt(run, at), at).commit}.`,
+        `${nameOf(run, away(run))} is back. Its log ends at ${logEnd(run, at)}. The leader has committed ${stateOf(run, leaderAt(run, at), at).commit} entries, and its log begins at ${goneUpTo(run, at) + 1}.`,
       question: {
         ask: 'The follower refuses the next append and says where its log ends. What can the leader send?',
         choices: [
@@ -76,14 +91,10 @@ export const snapshotInstall: Lesson = {
       },
       reveal: sent('MsgSnap'),
       answer: ({ run, shown }) =>
-        `${who(run, shown)} sends a snapshot: the state after an entry, instead of the entries before it. The writes of the clients go on meanwhile.`,
+        `${who(run, shown)} sends a fresh snapshot: the state after entry ${arg(run, event('snapshotInstalled')(run, shown), 'snapshotInstalled', 'index')}, instead of the entries up to there. The writes of the clients go on meanwhile.`,
       assert: {
         says: 'The follower was further behind than what the leader keeps.',
-        holds: ({ run, at, shown }) => {
-          const installed = event('snapshotInstalled')(run, shown);
-          const index = arg(run, installed, 'snapshotInstalled', 'index');
-          return index - stateOf(run, away(run), at).commit > 20;
-        },
+        holds: ({ run, at }) => logEnd(run, at) < goneUpTo(run, at),
       },
     },
     {
@@ -104,12 +115,12 @@ export const snapshotInstall: Lesson = {
       },
       reveal: event('snapshotInstalled'),
       answer: ({ run, at, shown }) =>
-        `${who(run, shown)} was at entry ${stateOf(run, away(run), at).commit} and is at ${arg(run, shown, 'snapshotInstalled', 'index')} now, in one step, with every key as it was then. First the file was made durable, then the log told of it: a crash between the two is repaired at the next start.`,
+        `${who(run, shown)} was at entry ${logEnd(run, at)} and is at ${arg(run, shown, 'snapshotInstalled', 'index')} now, in one step, with every key as it was then. First the file was made durable, then the log told of it: a crash between the two is repaired at the next start.`,
       assert: {
         says: 'It jumped over entries that it never had.',
         holds: ({ run, at, shown }) =>
           laneOf(run, shown) === away(run) &&
-          arg(run, shown, 'snapshotInstalled', 'index') > stateOf(run, away(run), at).commit + 1,
+          arg(run, shown, 'snapshotInstalled', 'index') > logEnd(run, at) + 1,
       },
     },
     {

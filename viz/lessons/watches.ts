@@ -52,7 +52,7 @@ export const watchResume: Lesson = {
       when: thereafter(event('crash'), thereafter(event('crash'), event('crash'))),
       camera: { beforeMs: 400, afterMs: 120 },
       text: ({ run, at }) =>
-        `${who(run, at)} crashes. It was the one that c2 had its stream with; the other two go on, and so does c1.`,
+        `The machine of ${who(run, at)} dies, and says nothing to anybody. It was the one that c2 had its stream with; the other two go on, and so does c1.`,
       question: {
         ask: 'What does c2 notice first?',
         choices: ['Silence', 'An event that says so', 'A wrong event'],
@@ -60,10 +60,11 @@ export const watchResume: Lesson = {
       },
       reveal: begins,
       answer: ({ run, at, shown }) =>
-        `Nothing comes any more. Then its library has another member: ${between(run, at, shown)} after the crash a new stream is there, from the revision after the last one.`,
+        `Nothing comes any more, until its library gives the connection up after 2 s. ${between(run, at, shown)} after the crash it has a new stream with another member, from the revision after the last one. (If only the process ends, a real machine closes its connections, and the client knows at once. In this simulator every crash is silent.)`,
       assert: {
-        says: 'Between the crash and the new stream c2 heard nothing.',
-        holds: ({ run, at, shown }) => count(run, hears(1), at, shown) === 0,
+        says: 'Between the crash and the new stream c2 heard nothing, for 2 s and more.',
+        holds: ({ run, at, shown }) =>
+          count(run, hears(1), at, shown) === 0 && nsOf(run, shown) - nsOf(run, at) >= 2e9,
       },
     },
     {

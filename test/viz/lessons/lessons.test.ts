@@ -5,8 +5,9 @@ import { lessons } from '../../../viz/lessons/all_lessons.ts';
 import { election, splitVote } from '../../../viz/lessons/elections.ts';
 import { leaseExpiry } from '../../../viz/lessons/clients.ts';
 import { fromZero } from '../../../viz/lessons/from_zero.ts';
-import { itself, LessonError, say, walk, choiceOrder } from '../../../viz/lessons/lesson.ts';
+import { itself, type Lesson, LessonError, say, walk, choiceOrder } from '../../../viz/lessons/lesson.ts';
 import { replication } from '../../../viz/lessons/log.ts';
+import { snapshotInstall } from '../../../viz/lessons/members.ts';
 import { watchResume } from '../../../viz/lessons/watches.ts';
 import { newsAt } from '../../../viz/panels/stage.ts';
 import { checkEnd, checkLesson } from './check_lesson.ts';
@@ -43,6 +44,27 @@ describe('lessons', () => {
 
   it.each([election, leaseExpiry])('$id ends with its cluster, live, where it was left', (lesson) => {
     checkEnd(lesson);
+  });
+
+  const told = (lesson: Lesson): string =>
+    walk(lesson, madeRuns(lesson))
+      .flatMap((scene, at) =>
+        [lesson.steps[at]?.text, lesson.steps[at]?.answer].map((words) => say(words ?? '', scene)),
+      )
+      .join(' ');
+
+  it('on snapshots has numbers that fit each other and its scenario', () => {
+    checkLesson(snapshotInstall);
+    expect(findScenario('lesson-snapshot')).toMatchObject({
+      member: { snapshotCount: 20, catchUpEntries: 5 },
+    });
+    expect(told(snapshotInstall)).toMatch(
+      /entry 42\..*more than 20 .* at 63: the entries up to 58 are gone.*begins at 80\./,
+    );
+  });
+
+  it('on watches says which kind of crash is silent', () => {
+    expect(told(watchResume)).toMatch(/The machine of n\d dies.*If only the process ends/);
   });
 
   it('that do not fit their run say which step waits for what', () => {
