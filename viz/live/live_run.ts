@@ -59,6 +59,8 @@ export class LiveRun {
   /** The load's end was reached. */
   over: boolean;
   going = false;
+  /** Somebody has done something to it. */
+  isChanged = false;
   speed = usualSpeed;
   /** What went wrong with the worker, '' for nothing. */
   mistake = '';
@@ -151,6 +153,7 @@ export class LiveRun {
 
   /** Returns how many of the actions made sense now. */
   async act(actions: readonly InterventionAction[]): Promise<number> {
+    this.isChanged = true;
     const state = await this.ask({ type: 'act', actions });
     this.redraw();
     this.tell('state');

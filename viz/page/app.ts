@@ -69,6 +69,10 @@ class App {
       this.picker.value = '';
     });
     this.acceptDrops();
+    // What was done to a live run is in no address: the browser asks before it is lost.
+    addEventListener('beforeunload', (event) => {
+      if (this.workshop.underway?.live.isChanged === true) event.preventDefault();
+    });
   }
 
   /** A link to another view of the run that is shown moves only the view. */
@@ -173,12 +177,12 @@ class App {
     document.title = 'detcd';
     const { startPage } = await import('./start_page.ts');
     if (number !== this.loads) return;
-    const pick = (): void => this.picker.click();
-    const page = startPage(pick, [], mistake);
+    const scenarios = liveScenarios().then((found) => found.scenarios);
+    replaceChildren(
+      this.root,
+      startPage(() => this.picker.click(), scenarios, mistake),
+    );
     prepareReading();
-    replaceChildren(this.root, page);
-    const { scenarios } = await liveScenarios();
-    if (page.isConnected && scenarios.length > 0) page.replaceWith(startPage(pick, scenarios, mistake));
   }
 
   private acceptDrops(): void {

@@ -29,16 +29,7 @@ export function header(session: Session, actions: HeaderActions, search: HTMLEle
       h('h1', {}, info.scenario),
       h('p', { title: info.sentence }, info.sentence),
     ),
-    h(
-      'ul',
-      { class: 'counts', 'aria-label': 'The run in numbers' },
-      stat('seed', info.seed),
-      stat('members', String(info.options.members)),
-      stat('virtual time', durationText(session.model.durationNs)),
-      stat('events', countWords(session.model.trace.length)),
-      stat('lost', countWords(info.summary.messages.dropped)),
-      stat('elections', String(info.summary.elections)),
-    ),
+    counts(session),
     verdict(session),
     search,
     h(
@@ -54,6 +45,25 @@ export function header(session: Session, actions: HeaderActions, search: HTMLEle
       button('?', 'Keys and legend (?)', actions.help),
     ),
   );
+}
+
+/** Those of a live run go on with it. */
+function counts(session: Session): HTMLElement {
+  const list = h('ul', { class: 'counts', 'aria-label': 'The run in numbers' });
+  const render = (): void => {
+    const { info, durationNs, trace } = session.model;
+    list.replaceChildren(
+      stat('seed', info.seed),
+      stat('members', String(info.options.members)),
+      stat('virtual time', durationText(durationNs)),
+      stat('events', countWords(trace.length)),
+      stat('lost', countWords(info.summary.messages.dropped)),
+      stat('elections', String(info.summary.elections)),
+    );
+  };
+  session.onChange((change) => change === 'model' && render());
+  render();
+  return list;
 }
 
 function stat(name: string, value: string): HTMLElement {
@@ -112,6 +122,21 @@ function rect(y: number, height: number, name: string): Element {
   return svg('rect', { x: 1, y, width: 28, height, rx: 2, class: name });
 }
 
+/** A role has no colour of its own: it wears its term's. */
+function inTerms(y: number, height: number, name: string): Element[] {
+  return [0, 1, 2].map((term) =>
+    svg('rect', {
+      x: 1 + 9.5 * term,
+      y,
+      width: 9,
+      height,
+      rx: 1,
+      class: name,
+      style: `--term: var(--term-${term})`,
+    }),
+  );
+}
+
 function arrow(name: string, open: boolean): Element[] {
   return [
     svg('path', { d: 'M2 8 H22', class: `stroke ${name}` }),
@@ -124,9 +149,9 @@ const crossPath = 'M11 4 L19 12 M19 4 L11 12';
 /** What the marks mean: the common ones above the timeline, all of them in the help. */
 export function legend(extent: 'common' | 'all'): HTMLElement {
   const roles: Entry[] = [
-    entry('leader', rect(2, 12, 'term-solid')),
-    entry('candidate', rect(4, 8, 'term-hatch')),
-    entry('follower', rect(6, 4, 'term-pale')),
+    entry('leader', ...inTerms(2, 12, 'term-solid')),
+    entry('candidate', ...inTerms(4, 8, 'term-hatch')),
+    entry('follower', ...inTerms(6, 4, 'term-pale')),
     ...(extent === 'all' ? [entry('paused', rect(2, 12, 'paused'))] : []),
     entry('down', rect(2, 12, 'gap'), svg('path', { d: crossPath, class: 'stroke fault thick' })),
   ];
@@ -158,7 +183,7 @@ export function legend(extent: 'common' | 'all'): HTMLElement {
   return h(
     'div',
     { class: 'legend', role: 'group', 'aria-label': 'Legend' },
-    group('members', roles),
+    group(extent === 'all' ? 'members, in the colour of their term' : 'members', roles),
     group('operations', operations),
     group('messages', [...messages, ...ends, ...(extent === 'all' ? rarer : [])]),
   );

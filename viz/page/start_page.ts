@@ -38,50 +38,50 @@ const brokenRuns = [
 
 /**
  * What one sees without a trace: what this is, three doors for three people, and everything that can be run here. `pick` asks for a file;
- * `scenarios` is empty where nothing can be run.
+ * `scenarios` are none where nothing can be run. What comes with them is added at the end, so that nothing moves.
  */
 export function startPage(
   pick: () => void,
-  scenarios: readonly CatalogueEntry[],
+  scenarios: Promise<readonly CatalogueEntry[]>,
   mistake: Mistake | null,
 ): HTMLElement {
-  const links = linksTo(scenarios);
-  const live = scenarios.length > 0 ? startForm(scenarios) : null;
-  const runs = links.length > 0;
-  return h(
-    'main',
-    { class: 'start' },
+  const more = h(
+    'nav',
+    { class: 'beside-doors', 'aria-label': 'More to see' },
+    h('a', { href: '#gallery' }, 'Known bugs, each in its shortest story'),
+  );
+  const card = h(
+    'div',
+    { class: 'wide-card' },
+    logo(),
+    h('h1', {}, 'One seed is one history.'),
     h(
-      'div',
-      { class: 'wide-card' },
-      logo(),
-      h('h1', {}, 'One seed is one history.'),
-      h(
-        'p',
-        { class: 'lead' },
-        'detcd runs a real etcd-like cluster on a virtual clock, network and disk, breaks it on purpose, checks every answer it gave, and shows you what happened.',
-      ),
-      mistake === null ? null : errorBox(mistake),
-      h('div', { class: 'doors' }, ...doors(pick)),
-      h(
-        'nav',
-        { class: 'beside-doors', 'aria-label': 'More to see' },
-        h('a', { href: '#gallery' }, 'Known bugs, each in its shortest story'),
-        runs
-          ? h(
-              'a',
-              { href: '#scenario=leader-isolated&seed=7&bugs=local-reads' },
-              'A stale read: find out why in three minutes',
-            )
-          : null,
-        live === null ? null : h('a', { href: '#live=on' }, 'An empty cluster, live'),
-      ),
-      live,
-      runs ? catalogueOf(links) : null,
+      'p',
+      { class: 'lead' },
+      'detcd runs a real etcd-like cluster on a virtual clock, network and disk, breaks it on purpose, checks every answer it gave, and shows you what happened.',
+    ),
+    mistake === null ? null : errorBox(mistake),
+    h('div', { class: 'doors' }, ...doors(pick)),
+    more,
+  );
+  void scenarios.then((found) => {
+    if (found.length > 0) {
+      more.append(
+        h(
+          'a',
+          { href: '#scenario=leader-isolated&seed=7&bugs=local-reads' },
+          'A stale read: find out why in three minutes',
+        ),
+        h('a', { href: '#live=on' }, 'An empty cluster, live'),
+      );
+      card.append(startForm(found), catalogueOf(linksTo(found)));
+    }
+    card.append(
       h('h2', {}, 'On the command line'),
       h('pre', {}, 'npx detcd run leader-isolated --seed 42 --out runs\nnpx detcd swarm --time 10m'),
-    ),
-  );
+    );
+  });
+  return h('main', { class: 'start front' }, card);
 }
 
 function linksTo(scenarios: readonly CatalogueEntry[]): readonly StoryLink[] {

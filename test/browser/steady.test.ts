@@ -1,0 +1,59 @@
+import { expect, it } from 'vitest';
+import { describePage } from './page_stage.ts';
+
+describePage('the page keeps what it shows in its place', (stage) => {
+  it('a live run: its numbers go on, a long value stays inside, and a reload asks once something was done', async () => {
+    const { page, errors } = await stage.browser.open(`${stage.home}#live=on`);
+    const isAsked = (): Promise<boolean> =>
+      page.evaluate(`!dispatchEvent(new Event('beforeunload', { cancelable: true }))`);
+    await page.waitForSelector('.live-bar');
+    const counts = await page.locator('.counts').textContent();
+    expect(await isAsked()).toBe(false);
+    await page.keyboard.press('p');
+    await page.fill('#call-key', 'k'.repeat(120));
+    await page.fill('#call-value', 'v'.repeat(400));
+    await page.keyboard.press('Enter');
+    await page.locator('.answer.ok').click();
+    await page.waitForSelector('.inspector.has-selection');
+    const tooWide = await page.evaluate(`[...document.querySelectorAll('.inspector, .inspector *')]
+      .filter((each) => each.scrollWidth > each.clientWidth + 1 && each.clientWidth > 1 && getComputedStyle(each).textOverflow !== 'ellipsis')
+      .map((each) => each.tagName + '.' + each.className)`);
+    expect.soft(tooWide).toEqual([]);
+    expect.soft(await page.locator('.counts').textContent()).not.toBe(counts);
+    expect.soft(await isAsked()).toBe(true);
+    const colors = await page.evaluate<string[]>(
+      `[...document.querySelectorAll('.legend .term-solid')].map((each) => getComputedStyle(each).fill)`,
+    );
+    expect.soft(new Set(colors).size, 'the legend has leaders of several terms').toBe(3);
+    expect(errors).toEqual([]);
+    await page.close();
+  });
+
+  it('the start page does not move when the stories arrive', async () => {
+    const { page } = await stage.browser.open('about:blank');
+    await page.setViewportSize({ width: 1920, height: 1080 });
+    const { promise: seen, resolve } = withResolver();
+    await page.route('**/run_worker-*', async (route) => {
+      await seen;
+      await route.continue();
+    });
+    await page.goto(stage.home);
+    const door = await page.waitForSelector('.door');
+    const before = await door.boundingBox();
+    await door.focus();
+    expect(await page.locator('.try a').count()).toBe(0);
+    resolve();
+    await page.waitForSelector('.try a');
+    expect(await page.locator('.door').first().boundingBox()).toEqual(before);
+    expect(await page.evaluate('document.activeElement.className')).toContain('door');
+    await page.close();
+  });
+});
+
+function withResolver(): { promise: Promise<void>; resolve: () => void } {
+  const waiting: (() => void)[] = [];
+  const promise = new Promise<void>((resolve) => {
+    waiting.push(resolve);
+  });
+  return { promise, resolve: () => waiting[0]?.() };
+}
