@@ -1,4 +1,6 @@
 import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { generate } from 'lean-qr/nano';
 import { GifReader } from 'omggif';
 import type { Page } from 'playwright-core';
@@ -125,6 +127,27 @@ describePage('for those who teach', (stage) => {
     const atFirst = unlike(pixels, halved);
     for (let frame = 1; frame < gif.numFrames(); frame++) gif.decodeAndBlitFrameRGBA(frame, pixels);
     expect(unlike(pixels, halved)).toBeLessThan(Math.min(0.005, atFirst / 2));
+    expect(errors).toEqual([]);
+    await page.close();
+  });
+
+  it('one file has the lessons and the simulator, and asks for nothing', async () => {
+    const { page, errors, requests } = await stage.browser.open(`${stage.home}#lessons`, still);
+    const [download] = await Promise.all([
+      page.waitForEvent('download'),
+      page.getByRole('button', { name: 'Save all as one file' }).click(),
+    ]);
+    const path = join(stage.files.folder, download.suggestedFilename());
+    await download.saveAs(path);
+    requests.length = 0;
+    const { href } = pathToFileURL(path);
+    await page.goto(`${href}#lesson=agree&shown`);
+    expect(await page.locator('.lesson-check').textContent()).toContain('Checked in this run');
+    await page.goto(`${href}#live=on&stage`);
+    await page.waitForSelector('.ring-machines [aria-label*="leader"]');
+    expect(requests.filter((address) => !address.startsWith(href) && !/^(blob|data):/.test(address))).toEqual(
+      [],
+    );
     expect(errors).toEqual([]);
     await page.close();
   });

@@ -1,5 +1,6 @@
 /**
- * Where a run comes from: the page itself, an address, or the simulator, which is a worker of its own. The standalone page has no simulator.
+ * Where a run comes from: the page itself, an address, or the simulator, which is a worker of its own. The standalone page has no simulator,
+ * unless it was saved with one inside (panels/export_dialog.ts).
  */
 import type { Knobs } from '../../sim/trace/run_info.ts';
 import type { Progress } from './load_protocol.ts';
@@ -13,6 +14,7 @@ type Source =
   | { readonly kind: 'none' };
 
 const embeddedId = 'detcd-trace';
+export const simulatorId = 'detcd-simulator';
 
 /** As much of a document as is asked here. */
 export interface PageTexts {
@@ -21,7 +23,7 @@ export interface PageTexts {
 
 /** What the page's address and the page itself say, the embedded trace first. */
 export function sourceOf(address: URL, page: PageTexts): Source {
-  const embedded = embeddedBytes(page);
+  const embedded = embeddedBytes(page, embeddedId);
   if (embedded !== null) return { kind: 'embedded', bytes: embedded };
   const words = linkWords(address);
   const trace = words.get('trace');
@@ -75,9 +77,9 @@ function knobsOf(words: string): Knobs {
   );
 }
 
-/** The standalone page's trace: base64 of the file's bytes, or the untouched placeholder, which starts with '_'. */
-function embeddedBytes(page: PageTexts): Uint8Array | null {
-  const text = page.getElementById(embeddedId)?.textContent?.trim() ?? '';
+/** What a standalone page has inside: base64 of the file's bytes, or the untouched placeholder, which starts with '_'. */
+function embeddedBytes(page: PageTexts, id: string): Uint8Array<ArrayBuffer> | null {
+  const text = page.getElementById(id)?.textContent?.trim() ?? '';
   if (text === '' || text.startsWith('_')) return null;
   const binary = atob(text);
   const bytes = new Uint8Array(binary.length);
@@ -106,9 +108,24 @@ const workers = import.meta.glob<WorkerClass>('../worker/run_worker.ts', {
   eager: true,
 });
 
+let inside: WorkerClass | undefined;
+
+/** The simulator that the page has inside. It is started as a plain script: from file:// browsers start no module as a worker. */
+function workerInside(): WorkerClass | undefined {
+  const code = embeddedBytes(document, simulatorId);
+  if (code === null) return undefined;
+  const address = URL.createObjectURL(new Blob(['"use strict";', code], { type: 'text/javascript' }));
+  return class extends Worker {
+    constructor() {
+      super(address);
+    }
+  };
+}
+
 /** The worker that runs scenarios; undefined where there is none. */
 export function workerClass(): WorkerClass | undefined {
-  return location.protocol === 'file:' ? undefined : Object.values(workers)[0];
+  inside ??= workerInside();
+  return inside ?? (location.protocol === 'file:' ? undefined : Object.values(workers)[0]);
 }
 
 /** Runs a scenario in the worker and returns its run file. Throws an Error whose message is for people. */

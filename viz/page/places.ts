@@ -1,6 +1,6 @@
 /** Which addresses and files lead elsewhere than to a run. The code of these places is fetched when somebody goes there. */
 import type { RunParts } from '../lessons/player.ts';
-import { linkWords } from '../model/run_source.ts';
+import { linkWords, workerClass } from '../model/run_source.ts';
 import { reasonOf } from '../model/text.ts';
 import type { PlacesHost, Rooms } from './rooms.ts';
 
@@ -39,7 +39,7 @@ export class Places {
   }
 
   private enter(go: (rooms: Rooms) => void): void {
-    if (location.protocol === 'file:') {
+    if (workerClass() === undefined) {
       this.host.fail(
         'this page',
         'it can only show recorded runs; lessons, known bugs and swarms need `detcd view`',

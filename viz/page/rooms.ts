@@ -1,5 +1,5 @@
 /** The places beside runs: lessons, known bugs, results of swarms; and who guides through a run that is shown. */
-import { h } from '../drawing/dom.ts';
+import { download, h } from '../drawing/dom.ts';
 import { findLesson, lessons } from '../lessons/all_lessons.ts';
 import type { Lesson } from '../lessons/lesson.ts';
 import { LessonPlayer, type RunParts } from '../lessons/player.ts';
@@ -161,7 +161,39 @@ function lessonsPage(): HTMLElement {
         { class: 'lead' },
         'Each is a real run of the cluster, made in this page while you wait. It stops where something is about to happen, asks what you expect, and then shows what did.',
       ),
+      forTeachers(),
       h('ol', { class: 'lesson-cards' }, ...cards),
+    ),
+  );
+}
+
+function forTeachers(): HTMLElement {
+  const status = h('span', { role: 'status' });
+  const save = async (): Promise<void> => {
+    try {
+      const page = await (await import('../panels/export_dialog.ts')).pageWithSimulator();
+      download('detcd.html', page);
+      status.textContent = `detcd.html: ${(page.size / 1e6).toFixed(1)} MB`;
+    } catch (error) {
+      status.textContent = `Not saved: ${reasonOf(error)}`;
+    }
+  };
+  const item = (name: string, words: string): HTMLElement => h('li', {}, h('b', {}, name), words);
+  return h(
+    'section',
+    { class: 'for-teachers', 'aria-label': 'For a lecture' },
+    h(
+      'ul',
+      {},
+      item('Present', 'On the stage of any lesson: full screen, large type, a clicker, and notes for you.'),
+      item('Share', 'A link and a QR code of one moment, a frame for your slides, a picture, a GIF.'),
+      item('No network?', 'One file has all lessons and the simulator. It runs from a stick.'),
+    ),
+    h(
+      'p',
+      {},
+      status,
+      h('button', { type: 'button', class: 'plain', onclick: () => void save() }, 'Save all as one file'),
     ),
   );
 }

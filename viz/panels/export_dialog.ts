@@ -6,6 +6,7 @@ import { download, h } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import type { Timeline } from '../drawing/timeline.ts';
 import type { RunModel } from '../model/run_model.ts';
+import { simulatorId } from '../model/run_source.ts';
 import { reasonOf } from '../model/text.ts';
 import { turn } from '../model/turn.ts';
 import { type Picture, pngOf, viewSvg } from './svg_picture.ts';
@@ -186,6 +187,27 @@ async function standalonePage(trace: Blob): Promise<Blob> {
   const { before, after } =
     document.getElementById(traceId) === null ? await fetchedTemplate() : ownTemplate();
   return new Blob([before, await base64(trace), after], { type: 'text/html' });
+}
+
+const simulators = import.meta.glob<string>('../worker/run_worker.ts', {
+  query: '?worker&url',
+  import: 'default',
+  eager: true,
+});
+
+/**
+ * The whole page in one file, without a run but with the simulator: lessons and live runs work from a stick. It is put together when somebody asks,
+ * so that the simulator is not published twice. Throws an Error whose message is for people.
+ */
+export async function pageWithSimulator(): Promise<Blob> {
+  if (document.getElementById(simulatorId) !== null) return standalonePage(new Blob([]));
+  const [{ before, after }, code] = await Promise.all([
+    fetchedTemplate(),
+    fetch(Object.values(simulators)[0] ?? ''),
+  ]);
+  if (!code.ok) throw new Error(`expected the simulator beside the page, found HTTP status ${code.status}`);
+  const next = `</script><script type="application/octet-stream" id="${simulatorId}">`;
+  return new Blob([before, next, await base64(await code.blob()), after], { type: 'text/html' });
 }
 
 interface Template {
