@@ -156,6 +156,23 @@ const lessonsFromZero = [
       story.heal();
     },
   ),
+  // Behind the headline of the start page.
+  fromZero(
+    'lesson-leaders-die',
+    'Five members take a put, lose their leader and elect another, again and again.',
+    [5, 1],
+    function* (story, first) {
+      for (let value = 1, leader = first; leader !== 0; value++) {
+        yield* putX(story, value, leader, 1, 900);
+        story.crash(leader, 'keep');
+        const next = yield* story.untilLeader(10_000, leader);
+        yield* story.sleep(400);
+        story.restart(leader);
+        yield* story.sleep(700);
+        leader = next;
+      }
+    },
+  ),
 ];
 
 // --- election

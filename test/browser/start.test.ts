@@ -9,17 +9,20 @@ describePage('the start page', (stage) => {
     [1280, 'dark'],
     [400, 'dark'],
   ])(
-    'has three doors first in the order of Tab, and nothing is cut off, at %i px, %s',
+    'has four doors first in the order of Tab, and nothing is cut off, at %i px, %s',
     async (width, theme) => {
       const { page, errors } = await stage.browser.open(`${stage.home}?theme=${theme}`);
       await page.setViewportSize({ width, height: 800 });
       await page.waitForSelector('.try a');
       const order = await focusOrder(page);
-      expect(order.slice(0, 3).map((name) => name.split(/(?<=understand|failure|report)/)[0])).toEqual([
+      expect(order.slice(0, 4).map((name) => name.split(/(?<=understand|teach|failure|report)/)[0])).toEqual([
         'I want to understand',
+        'I teach',
         'I have a failure',
         'I have a swarm\u2019s report',
       ]);
+      const last = await page.locator('.door').last().boundingBox();
+      expect((last?.y ?? 800) + (last?.height ?? 0)).toBeLessThan(800);
       expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
       expect(await accessProblems(page)).toEqual([]);
       expect(errors).toEqual([]);
@@ -27,7 +30,7 @@ describePage('the start page', (stage) => {
     },
   );
 
-  it('leads a student to the lessons in one click, and finds stories by words', async () => {
+  it('leads a teacher to the lessons in one click, and finds stories by words', async () => {
     const { page } = await stage.browser.open(stage.home);
     await page.waitForSelector('.try a');
     const all = await page.locator('.try li').count();
@@ -35,10 +38,25 @@ describePage('the start page', (stage) => {
     const found = await page.locator('.try li').count();
     expect(found).toBeGreaterThan(0);
     expect(found).toBeLessThan(all);
-    await page.locator('.door').first().click();
+    await page.locator('.door').nth(1).click();
     await page.waitForSelector('.lesson-card');
     expect(await page.locator('.lesson-card').count()).toBe(22);
     expect(await accessProblems(page)).toEqual([]);
+    await page.close();
+  });
+
+  it('has a live cluster behind its headline, which rests for who wants less motion and ends when a beginner goes in', async () => {
+    const { page, errors } = await stage.browser.open(stage.home, { reducedMotion: 'reduce' });
+    await page.waitForSelector('.behind [aria-label*="leader"]');
+    await page.getByRole('button', { name: 'Play', exact: true }).click();
+    await page.waitForSelector('.behind [aria-label*="x = 1"]');
+    await page.getByRole('button', { name: 'Pause', exact: true }).click();
+    await page.locator('.door').first().click();
+    await page.getByRole('heading', { name: 'Why agree at all?' }).waitFor();
+    await expect
+      .poll(() => page.workers().filter((each) => each.url().includes('run_worker')), { timeout: 30_000 })
+      .toHaveLength(0);
+    expect(errors).toEqual([]);
     await page.close();
   });
 });

@@ -23,7 +23,7 @@ describePage('the timeline page', (stage) => {
 
   it('invites without a trace and opens one by the file input', async () => {
     const { page, errors } = await stage.browser.open(stage.home);
-    expect(await page.locator('h1').textContent()).toContain('One seed');
+    expect(await page.locator('h1').textContent()).toContain('Watch machines agree');
     await page.setInputFiles('input[type=file]', stage.files.trace('picked.detcd', small));
     await page.waitForSelector('.run');
     await drawn(page);

@@ -1,7 +1,11 @@
 /** The page that one sees without a run: what this is, and every way to a run. It is fetched only then. */
 import { h, replaceChildren, svg } from '../drawing/dom.ts';
+import { Ring } from '../drawing/ring.ts';
+import { palettes } from '../drawing/theme.ts';
+import { LiveRun } from '../live/live_run.ts';
 import { busyCluster } from '../live/live_start.ts';
 import type { CatalogueEntry } from '../model/worker_protocol.ts';
+import { filmAfter, newsAt } from '../panels/stage.ts';
 import { logo } from './header.ts';
 import '../style/live.css';
 import '../style/pages.css';
@@ -37,7 +41,7 @@ const brokenRuns = [
 ];
 
 /**
- * What one sees without a trace: what this is, three doors for three people, and everything that can be run here. `pick` asks for a file;
+ * What one sees without a trace: what this is, four doors for four people, and everything that can be run here. `pick` asks for a file;
  * `scenarios` are none where nothing can be run. What comes with them is added at the end, so that nothing moves.
  */
 export function startPage(
@@ -53,12 +57,16 @@ export function startPage(
   const card = h(
     'div',
     { class: 'wide-card' },
-    logo(),
-    h('h1', {}, 'One seed is one history.'),
     h(
-      'p',
-      { class: 'lead' },
-      'detcd runs a real etcd-like cluster on a virtual clock, network and disk, breaks it on purpose, checks every answer it gave, and shows you what happened.',
+      'div',
+      { class: 'headline' },
+      logo(),
+      h('h1', {}, 'Watch machines agree. ', h('br', {}), 'Then break them.'),
+      h(
+        'p',
+        { class: 'lead' },
+        'detcd runs real servers, like those of etcd, on a simulated clock, network and disk. It breaks them on purpose, checks every answer, and can show each run again, exactly.',
+      ),
     ),
     mistake === null ? null : errorBox(mistake),
     h('div', { class: 'doors' }, ...doors(pick)),
@@ -75,6 +83,8 @@ export function startPage(
         h('a', { href: '#live=on' }, 'An empty cluster, live'),
       );
       card.append(startForm(found), catalogueOf(linksTo(found)));
+      // The doors work without it.
+      runBehind(more).catch(() => undefined);
     }
     card.append(
       h('h2', {}, 'On the command line'),
@@ -95,46 +105,88 @@ function linksTo(scenarios: readonly CatalogueEntry[]): readonly StoryLink[] {
   return [...brokenRuns.filter(isThere).toReversed(), ...stories];
 }
 
-/** A student, somebody with a failure, somebody with a swarm's report: one click each. */
+/** A beginner, a teacher, somebody with a failure, somebody with a swarm's report: one click each. */
 function doors(pick: () => void): HTMLElement[] {
+  const door = (to: string | null, path: string, name: string, words: string, way: string): HTMLElement => {
+    const inside = [icon(path), h('strong', {}, name), h('span', {}, words), h('em', {}, `${way} \u2192`)];
+    return to === null
+      ? h('button', { type: 'button', class: 'door drop takes', onclick: pick }, ...inside)
+      : h('a', { class: 'door', href: to }, ...inside);
+  };
   return [
-    h(
-      'a',
-      { class: 'door', href: '#lessons' },
-      icon('M4 6 L16 2 L28 6 L16 10 Z M9 9 V16 C12 19 20 19 23 16 V9 M28 6 V15'),
-      h('strong', {}, 'I want to understand'),
-      h(
-        'span',
-        {},
-        'Short lessons on real runs: elections, replication, fsync, snapshots, reads, watches, Figure\u00a08.',
-      ),
-      h('em', {}, 'Take a lesson \u2192'),
+    door(
+      '#lesson=agree',
+      'M4 6 L16 2 L28 6 L16 10 Z M9 9 V16 C12 19 20 19 23 16 V9 M28 6 V15',
+      'I want to understand',
+      'How do computers agree, even when some of them fail? Five short lessons, from zero.',
+      'Begin',
     ),
-    h(
-      'button',
-      { type: 'button', class: 'door drop takes', onclick: pick },
-      icon('M4 8 H28 M4 16 H14 M20 12 L28 20 M28 12 L20 20 M4 24 H28'),
-      h('strong', {}, 'I have a failure'),
-      h(
-        'span',
-        {},
-        'Drop its trace anywhere on this page: a .detcd file of a run, a replay or a shrunk one. It opens where a guarantee broke.',
-      ),
-      h('em', {}, 'Choose a trace \u2192'),
+    door(
+      '#lessons',
+      'M3 3 H29 V19 H3 Z M16 19 V23 M10 27 L16 23 L22 27 M9 14 L14 9 L18 12 L23 7',
+      'I teach',
+      'All lessons, a presenter mode with notes, clips for slides, one file for a stick.',
+      'See the lessons',
     ),
-    h(
-      'button',
-      { type: 'button', class: 'door drop takes', onclick: pick },
-      icon('M4 26 V16 H9 V26 M13 26 V8 H18 V26 M22 26 V12 H27 V26'),
-      h('strong', {}, 'I have a swarm\u2019s report'),
-      h(
-        'span',
-        {},
-        'Drop its results (.jsonl) here, all shards at once if you like: failures by their cause, each with a click that runs it.',
-      ),
-      h('em', {}, 'Choose results \u2192'),
+    door(
+      null,
+      'M4 8 H28 M4 16 H14 M20 12 L28 20 M28 12 L20 20 M4 24 H28',
+      'I have a failure',
+      'Drop its trace (.detcd) anywhere on this page. It opens where a guarantee broke.',
+      'Choose a trace',
+    ),
+    door(
+      null,
+      'M4 26 V16 H9 V26 M13 26 V8 H18 V26 M22 26 V12 H27 V26',
+      'I have a swarm\u2019s report',
+      'Drop its results (.jsonl), all shards at once: failures by their cause, each a click from its run.',
+      'Choose results',
     ),
   ];
+}
+
+// --- the cluster behind the headline
+
+const behind = { scenario: 'lesson-leaders-die', seed: '1', options: { durationMs: 120_000 } };
+/** By then somebody leads. */
+const behindFromNs = 2_200_000_000;
+/** So far the run is ahead of its film. */
+const aheadNs = 100_000_000;
+/** Half of a screen's frames are enough for it. */
+const frameMsMin = 30;
+
+/** A live run on a beginner's stage, for as long as the page is shown. It comes after `place` for the keyboard, and at the top for the eye. */
+async function runBehind(place: HTMLElement): Promise<void> {
+  const live = await LiveRun.open(behind, null, behindFromNs + aheadNs);
+  const picture = svg('svg', { 'aria-hidden': 'true' }) as SVGSVGElement;
+  const news = h('span', {});
+  let isPlaying = !matchMedia('(prefers-reduced-motion: reduce)').matches;
+  let [atNs, lastMs, isFetching] = [behindFromNs, 0, false];
+  const go = h('button', { type: 'button', class: 'plain', onclick: () => (isPlaying = !isPlaying) });
+  const draw = (): void => {
+    const palette = palettes[document.documentElement.dataset['theme'] === 'dark' ? 'dark' : 'light'];
+    new Ring(picture, live.model, atNs, { palette, isUpright: false, plain: 'leaders' }).draw();
+    news.textContent = newsAt(live.model, atNs, 'leaders');
+  };
+  const turn = (nowMs: number): void => {
+    if (!place.isConnected) return live.close();
+    requestAnimationFrame(turn);
+    const label = isPlaying ? 'Pause' : 'Play';
+    if (go.textContent !== label) go.textContent = label;
+    if (!isPlaying || nowMs - lastMs < frameMsMin) return;
+    const { model } = live;
+    atNs = Math.min(model.durationNs, filmAfter(model, atNs, Math.min(100, nowMs - lastMs), 'leaders'));
+    if (live.over && atNs >= model.durationNs) atNs = behindFromNs;
+    lastMs = nowMs;
+    if (!isFetching && model.durationNs - atNs < aheadNs) {
+      isFetching = true;
+      void live.until(() => false, aheadNs).finally(() => (isFetching = false));
+    }
+    draw();
+  };
+  place.after(h('div', { class: 'behind' }, picture, h('p', {}, h('b', {}, 'live'), news, go)));
+  draw();
+  turn(performance.now());
 }
 
 function icon(path: string): SVGElement {
