@@ -9,7 +9,7 @@ import { messagesTouching } from '../model/messages.ts';
 import { noteLane } from '../model/notes.ts';
 import type { Operation } from '../model/operations.ts';
 import { plainName, tickText } from '../model/text.ts';
-import { turn } from '../model/turn.ts';
+import { turn } from '../model/load_protocol.ts';
 import { h, svg } from './dom.ts';
 import { densityAbove, detailFor, type Frame, tracesAbove, xOf } from './frame.ts';
 import { drawFrame, drawInSteps } from './layers.ts';

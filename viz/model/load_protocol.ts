@@ -64,3 +64,15 @@ export async function inflated(packed: Uint8Array, format: CompressionFormat): P
   const stream = new Blob([packed as BlobPart]).stream().pipeThrough(new DecompressionStream(format));
   return new Uint8Array(await new Response(stream.pipeThrough(count)).arrayBuffer());
 }
+
+/** Lets the page paint and answer between two pieces of work. */
+export function turn(): Promise<void> {
+  return new Promise((resolve) => {
+    const { port1, port2 } = new MessageChannel();
+    port1.onmessage = () => {
+      port1.close();
+      resolve();
+    };
+    port2.postMessage(null);
+  });
+}

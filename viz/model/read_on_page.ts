@@ -2,10 +2,9 @@
 import { decodeColumns, looksLikeLines } from '../../sim/trace/codec.ts';
 import { JsonLinesReader } from '../../sim/trace/json_lines.ts';
 import { buildColumns } from './build_columns.ts';
-import { type Progress, unpack } from './load_protocol.ts';
+import { type Progress, unpack, turn } from './load_protocol.ts';
 import type { RunColumns } from './run_model.ts';
 import { columnsOfTrace } from './trace.ts';
-import { turn } from './turn.ts';
 
 /** Reads a trace file where no worker can be started, in pieces, so that the page can paint between them. */
 export async function readOnPage(bytes: Uint8Array, progress: Progress): Promise<RunColumns> {

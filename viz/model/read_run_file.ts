@@ -2,10 +2,9 @@
  * From the bytes of a trace file to what the page draws. The work is done in workers, so that the page can paint meanwhile: one for a short
  * file; two for a long one, each of which reads it and derives half of the columns.
  */
-import type { LoadMessage, LoadRequest, Progress } from './load_protocol.ts';
+import { type LoadMessage, type LoadRequest, type Progress, turn } from './load_protocol.ts';
 import { LoadWorker } from './load_worker_class.ts';
 import { modelOfColumns, type RunColumns, type RunModel } from './run_model.ts';
-import { turn } from './turn.ts';
 
 /** Files above this are worth a second worker, which takes some milliseconds to start. */
 const sharedBytesMin = 300_000;

@@ -8,7 +8,7 @@ import type { Timeline } from '../drawing/timeline.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { simulatorId } from '../model/run_source.ts';
 import { reasonOf } from '../model/text.ts';
-import { turn } from '../model/turn.ts';
+import { turn } from '../model/load_protocol.ts';
 import { type Picture, pngOf, viewSvg } from './svg_picture.ts';
 
 interface Choice {

@@ -7,7 +7,7 @@ import { alpha, type Palette, palettes, termColor, type Theme } from '../drawing
 import { Role } from '../model/members.ts';
 import type { RareSort } from '../model/rare.ts';
 import { addCounts, visitColumns } from '../model/trace.ts';
-import { turn } from '../model/turn.ts';
+import { turn } from '../model/load_protocol.ts';
 
 const overviewHeight = 74;
 

@@ -19,7 +19,7 @@ import type { RunModel } from '../model/run_model.ts';
 import { linkWords } from '../model/run_source.ts';
 import { reasonOf } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
-import '../style/stage.css';
+import '../style/lesson.css';
 
 /** Virtual ns in a real ms, while nothing happens. */
 const usualRate = 500_000;
