@@ -38,6 +38,9 @@ export class Inspector {
       else if (change === 'inside' && session.selected >= 0) this.inside.update(true);
     });
     this.render();
+    if (session.model.info.verdict.violations.length === 0) return;
+    // Without it the violation's own sentence remains.
+    import('./why.ts').then(({ whyPanel }) => this.body.before(whyPanel(session))).catch(() => undefined);
   }
 
   close(): void {
