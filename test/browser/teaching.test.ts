@@ -133,6 +133,10 @@ describePage('for those who teach', (stage) => {
 
   it('one file has the lessons and the simulator, and asks for nothing', async () => {
     const { page, errors, requests } = await stage.browser.open(`${stage.home}#lessons`, still);
+    // As `detcd view FILE` serves it.
+    await page.route('**/run_worker-*', async (route) => {
+      await route.fulfill({ body: `import '/with_own.js';${await (await route.fetch()).text()}` });
+    });
     const [download] = await Promise.all([
       page.waitForEvent('download'),
       page.getByRole('button', { name: 'Save all as one file' }).click(),

@@ -206,8 +206,10 @@ export async function pageWithSimulator(): Promise<Blob> {
     fetch(Object.values(simulators)[0] ?? ''),
   ]);
   if (!code.ok) throw new Error(`expected the simulator beside the page, found HTTP status ${code.status}`);
+  // `detcd view FILE` puts a person's own scenario before the simulator, as a file that would not be there.
+  const alone = new Blob([(await code.text()).replace(/^import '[^']*';/, '')]);
   const next = `</script><script type="application/octet-stream" id="${simulatorId}">`;
-  return new Blob([before, next, await base64(await code.blob()), after], { type: 'text/html' });
+  return new Blob([before, next, await base64(alone), after], { type: 'text/html' });
 }
 
 interface Template {
