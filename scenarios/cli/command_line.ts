@@ -120,7 +120,7 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'ctl',
     summary: "ask and command members, detcd's or etcd's own, in etcdctl's words",
-    load: async () => (await import('./ctl.ts')).ctl,
+    load: async () => (await import('./serve.ts')).ctl,
   },
 ];
 

@@ -1,4 +1,7 @@
-/** `detcd serve`: the flags, signals and exit codes of a member on this machine. The member itself is in core/real/serve.ts. */
+/**
+ * The commands of the real machine. `detcd serve`: the flags, signals and exit codes of a member, which itself is in core/real/serve.ts.
+ * `detcd ctl`: asks and commands members in etcdctl's words; all of it is in core/real/ctl.
+ */
 import { ConfigError } from '../../core/real/config/errors.ts';
 import { flagGroups, type FlagSpec, readFlags } from '../../core/real/config/flags.ts';
 import { serveConfigOf } from '../../core/real/config/serve_config.ts';
@@ -68,3 +71,18 @@ async function serveUntilStopped(args: readonly string[]): Promise<number> {
   await served.stop();
   return code;
 }
+
+async function control(args: readonly string[]): Promise<number> {
+  // Loaded only now: gRPC takes longer to load than the other commands to run.
+  const { runCtl } = await import('../../core/real/ctl/run_ctl.ts');
+  const { processIo } = await import('../../core/real/ctl/process_io.ts');
+  const { silenceGrpc } = await import('../../core/real/ctl/connection.ts');
+  if (!args.includes('--debug')) silenceGrpc();
+  return runCtl(args, processIo());
+}
+
+export const ctl: Command = {
+  help: 'usage: detcd ctl COMMAND [flags] [words]; `detcd ctl help` tells more',
+  tellsHelp: true,
+  run: control,
+};
