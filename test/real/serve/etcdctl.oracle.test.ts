@@ -37,6 +37,8 @@ function normalise(text: string, { url, lease, member }: Side): string {
       // A new member's id is made of its URLs and the second: within one second it is the id that exists already.
       .replace(/member ID already exist\b|Peer URLs already exists/g, 'already exists')
       .replace(/"ts":"?[^,]+/g, 'TS')
+      // A Go map has no order.
+      .replace(/(?<=attached keys\(\[)[^\]]*/g, (keys) => keys.split(' ').toSorted(compareStrings).join(' '))
   );
 }
 

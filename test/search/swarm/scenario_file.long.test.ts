@@ -90,9 +90,10 @@ describe('a scenario of a person', () => {
     [
       'empty.mjs',
       'export const x = 1;',
-      /expected its default export to be a Scenario: expected `name` to be/,
+      /empty\.mjs:1: expected a default export, .* add `export default x;`/,
     ],
-    ['nothing.mjs', '', /expected an object with its fields, found none/],
+    ['nothing.mjs', '', /nothing\.mjs: exports nothing/],
+    ['nothing.cjs', '', /expected an object with its fields, found none/],
     ['seven.mjs', 'export default 7;', /expected an object, found 7/],
     [
       'name.mjs',
