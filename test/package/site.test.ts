@@ -26,7 +26,7 @@ it.runIf(hasChromium)(
     });
     await once(server.listen(0, '127.0.0.1'), 'listening');
     const browser = await chromium.launch({ executablePath: chromiumPath });
-    onTestFinished(() => browser.close().then(() => void server.close()));
+    onTestFinished(() => browser.close().then(() => server.close().closeAllConnections()));
     const page = await browser.newPage({
       baseURL: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
     });
