@@ -34,7 +34,7 @@ const listedScenarios = {
 };
 
 /**
- * Simulated members answer gRPC as real ones do, so everybody needs these. Installed, they and what they bring take 13 MB; what runs of them
+ * `ctl` speaks gRPC, and simulated members have all faces of real ones, so everybody needs these. Installed, they and what they bring take 13 MB; what runs of them
  * takes one.
  */
 const bundled = [

@@ -11,7 +11,6 @@
  */
 import { mkdirSync } from 'node:fs';
 import type { TlsOptions } from 'node:tls';
-import type { Server } from '@grpc/grpc-js';
 import { noNode } from '../base/ids.ts';
 import { nsPerSecond } from '../limits.ts';
 import { type Clock, DiskError } from '../ports.ts';
@@ -19,14 +18,8 @@ import { JwtTokens, SimpleTokens, type TokenProvider } from '../store/auth/token
 import { ConfigError, reasonOf } from './config/errors.ts';
 import { type JoinedCluster, memberConfigOf } from './config/member_config.ts';
 import type { ServeConfig } from './config/serve_config.ts';
-import {
-  addInformation,
-  addMethods,
-  Credentials,
-  LeaderMonitor,
-  memberMethods,
-  newGrpcServer,
-} from './faces/grpc.ts';
+import { Credentials, informationMethods, LeaderMonitor, memberMethods } from './faces/grpc.ts';
+import { GrpcServer } from './faces/grpc_server.ts';
 import { Gateway, HttpFace, Origins } from './faces/http.ts';
 import { ClientFace } from './faces/listener.ts';
 import { LockGateway, lockMethods } from './faces/lock.ts';
@@ -190,10 +183,9 @@ async function clientFace(
   },
 ): Promise<ClientFace> {
   const { host, metrics, credentials, monitor, tls } = parts;
-  const grpc: Server = newGrpcServer(config.streamsMax);
   const methods = [...memberMethods(host, credentials, monitor), ...lockMethods(host, credentials)];
-  addMethods(grpc, methods, metrics);
-  await addInformation(grpc, methods, host.log);
+  methods.push(...(await informationMethods(methods, host.log)));
+  const grpc = new GrpcServer(methods, metrics.calls.of, config.streamsMax);
   const http = new HttpFace({
     host,
     origins: new Origins(config.cors, config.hostWhitelist),

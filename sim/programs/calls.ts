@@ -8,6 +8,7 @@ import http2 from 'node:http2';
 import https from 'node:https';
 import { type RequestKind, requestKinds } from '../../core/api/rpcs.ts';
 import { decodeRequest, decodeResponse, rpcOf } from '../../core/api/wire.ts';
+import { prefixBytes } from '../../core/real/faces/grpc_server.ts';
 import { commandText, responseText } from '../checkers/history/call_words.ts';
 import { type EtcdResponse, isJudged } from '../checkers/history/etcd_history.ts';
 import { Kind, operationKindNames, statusNames } from '../trace/kinds.ts';
@@ -126,20 +127,29 @@ function respondWithDate(this: object, headers: object, options: Loose): void {
   respond.call(this, dated, options);
 }
 
+function adoptServed(session: Loose): object {
+  adopt(session);
+  return session.prependListener('stream', (stream: object) =>
+    Object.assign(stream, { respond: respondWithDate, setTimeout: setIdle }),
+  );
+}
+
 function installHttp2(): void {
-  for (const name of ['createServer', 'createSecureServer']) {
+  for (const name of ['createServer', 'createSecureServer'])
     replace(
       http2,
       name,
       (create) =>
         (...args) =>
-          create(...args)
-            .on('session', adopt)
-            .prependListener('stream', (stream: object) =>
-              Object.assign(stream, { respond: respondWithDate, setTimeout: setIdle }),
-            ),
+          create(...args).on('session', adoptServed),
     );
-  }
+  replace(
+    http2,
+    'performServerHandshake',
+    (perform) =>
+      (...args) =>
+        adoptServed(perform(...args)),
+  );
   replace(http2, 'connect', (connect) => (...args) => {
     const session = connect(...args);
     adopt(session);
@@ -159,8 +169,6 @@ function installHttp2(): void {
 }
 
 const etcdKinds = new Map(requestKinds.map((kind) => [rpcOf(kind).grpcPath, kind]));
-/** Before each message of gRPC: a flag and its length. */
-const prefixBytes = 5;
 /** Cancelled, unknown, deadline exceeded, unavailable: the call may have had its effect. */
 const openCodes = new Set(['1', '2', '4', '14']);
 

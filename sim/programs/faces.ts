@@ -4,14 +4,8 @@
  */
 import http from 'node:http';
 import net from 'node:net';
-import {
-  addMethods,
-  Credentials,
-  injectorOf,
-  LeaderMonitor,
-  memberMethods,
-  newGrpcServer,
-} from '../../core/real/faces/grpc.ts';
+import { Credentials, LeaderMonitor, memberMethods } from '../../core/real/faces/grpc.ts';
+import { GrpcServer } from '../../core/real/faces/grpc_server.ts';
 import { Gateway, HttpFace, Origins } from '../../core/real/faces/http.ts';
 import { LockGateway, lockMethods } from '../../core/real/faces/lock.ts';
 import { addHostFigures, MemberMetrics } from '../../core/real/faces/metrics.ts';
@@ -45,14 +39,9 @@ export class MemberFaces {
       host.member,
       host.config.electionTicks * host.config.heartbeatIntervalMs,
     );
-    const grpc = newGrpcServer(Infinity);
-    addMethods(
-      grpc,
-      [...memberMethods(host, credentials, monitor), ...lockMethods(host, credentials)],
-      metrics,
-    );
+    const methods = [...memberMethods(host, credentials, monitor), ...lockMethods(host, credentials)];
+    const grpc = new GrpcServer(methods, metrics.calls.of, Infinity);
     addHostFigures(metrics, host, monitor);
-    const injector = injectorOf(grpc);
     const gateway = new Gateway(host, credentials, new LockGateway(host));
     const face = new HttpFace({
       host,
@@ -69,12 +58,11 @@ export class MemberFaces {
       socket.on('error', () => undefined);
       socket.once('data', (first: Buffer) => {
         socket.pause().unshift(first);
-        if (first.toString('latin1', 0, 4) === 'PRI ') injector.injectConnection(socket);
+        if (first.toString('latin1', 0, 4) === 'PRI ') grpc.accept(socket);
         else pages.emit('connection', socket.resume());
       });
     };
     net.createServer(accept).listen(2379);
-    this.process.leftovers.add(() => grpc.forceShutdown());
   }
 
   private served({ requests: figures }: MemberMetrics): ServedMember {

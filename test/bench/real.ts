@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { Client, credentials } from '@grpc/grpc-js';
 import { rpcs } from '../../core/api/rpcs.ts';
-import { fromText } from '../../core/base/bytes.ts';
-import { methodOf } from '../../core/real/faces/grpc_method.ts';
+import { type ByteString, fromText } from '../../core/base/bytes.ts';
+import { methodOf } from '../../core/real/faces/grpc_server.ts';
 
 interface Figures {
   readonly perSecond: number;
@@ -20,6 +20,7 @@ interface Load {
   readonly name: string;
   readonly method: 'put' | 'range';
   readonly clients: number;
+  readonly value?: ByteString;
 }
 
 const loads: readonly Load[] = [
@@ -27,9 +28,13 @@ const loads: readonly Load[] = [
   { name: 'put, 64 clients', method: 'put', clients: 64 },
   { name: 'range, 1 client', method: 'range', clients: 1 },
   { name: 'range, 64 clients', method: 'range', clients: 64 },
+  { name: 'put of 1 MB, 1 client', method: 'put', clients: 1, value: fromText('x'.repeat(1_000_000)) },
 ];
 const keys = 10_000;
-const value = fromText('x'.repeat(100));
+const smallValue = fromText('x'.repeat(100));
+/** Of large values in one run: all stay in the database, which has a quota. */
+const largeValuesMax = 50;
+const warmUpMs = 10_000;
 
 async function freePort(): Promise<number> {
   const server = createServer();
@@ -80,7 +85,7 @@ class Contestant {
     throw new Error(`${name} did not start`);
   }
 
-  ask(method: Load['method'], key: number): Promise<void> {
+  ask({ method, value = smallValue }: Load, key: number): Promise<void> {
     const name = fromText(`key/${String(key).padStart(8, '0')}`);
     const { client } = this;
     return new Promise((resolve, reject) => {
@@ -95,19 +100,20 @@ class Contestant {
     });
   }
 
-  async run({ method, clients }: Load, ms: number): Promise<Figures> {
+  async run(load: Load, ms: number): Promise<Figures> {
+    const callsMax = load.value === undefined ? Infinity : largeValuesMax;
     const latencies: number[] = [];
     const begun = performance.now();
     let next = 0;
     const work = async (): Promise<void> => {
-      for (let at = performance.now(); at - begun < ms;) {
-        await this.ask(method, next++ % keys);
+      for (let at = performance.now(); at - begun < ms && next < callsMax;) {
+        await this.ask(load, next++ % keys);
         const now = performance.now();
         latencies.push(now - at);
         at = now;
       }
     };
-    await Promise.all(Array.from({ length: clients }, work));
+    await Promise.all(Array.from({ length: load.clients }, work));
     return figuresOf(latencies, performance.now() - begun);
   }
 
@@ -139,7 +145,7 @@ function middle(runs: readonly Figures[]): Figures {
 const usage = `usage: npm run bench:real -- [--seconds N] [--rounds N]
 
 Puts and ranges against a real etcd 3.4 (Debian: etcd-server) and \`detcd serve\`, both alone in their cluster, on the same disk, asked by the
-same client, in turn. Prints the middle run of each, and detcd's part of etcd's throughput and its multiple of etcd's times.`;
+same client, in turn, after 10 s of load. Prints the middle run of each, and detcd's part of etcd's throughput and its multiple of etcd's times.`;
 
 async function main(): Promise<void> {
   const { values } = parseArgs({
@@ -161,6 +167,7 @@ async function main(): Promise<void> {
   ]);
   process.stdout.write(`${cpus().length} cores, ${values.seconds} s a run, ${values.rounds} rounds\n`);
   try {
+    for (const each of [etcd, detcd]) await each.run({ name: '', method: 'put', clients: 64 }, warmUpMs);
     for (const load of loads)
       await compare(load, etcd, detcd, Number(values.seconds) * 1000, Number(values.rounds));
   } finally {

@@ -21,16 +21,6 @@ export class RequestFailure extends Error {
   }
 }
 
-/** What grpc-js wants for an error. */
-interface StatusFields {
-  readonly code: number;
-  readonly details: string;
-}
-
-export function statusOf({ code, message }: ErrorResponse): StatusFields {
-  return { code, details: message };
-}
-
 /** Why a member ended a stream; what is not one of etcd's errors has no code. */
 export function errorOfReason(reason: string): ErrorResponse {
   return errorOfText(reason) ?? { kind: 'error', code: grpcCodes.UNKNOWN, message: reason };

@@ -22,7 +22,7 @@ import { type EtcdClient, etcdClient, type Outcome, type Task } from '../../clie
 import type { ClientObserver, ClientPorts, WaitId } from '../../client/calls.ts';
 import { Client } from '../../client/client.ts';
 import type { StreamId } from '../../ports.ts';
-import { codeNames } from '../faces/grpc_method.ts';
+import { codeNames } from '../faces/grpc_server.ts';
 import { RealClock, systemRandom } from '../host/ports.ts';
 import {
   Channel,

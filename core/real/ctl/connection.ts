@@ -16,7 +16,7 @@ import { type ErrorResponse, type GrpcCode, grpcCodes } from '../../api/errors.t
 import type { Rpc } from '../../api/rpcs.ts';
 import type { ByteString } from '../../base/bytes.ts';
 import { reasonOf } from '../config/errors.ts';
-import { methodOf } from '../faces/grpc_method.ts';
+import { methodOf } from '../faces/grpc_server.ts';
 import { badArgs, fileReason } from './failure.ts';
 import type { FlagValues } from './flags.ts';
 

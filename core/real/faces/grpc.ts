@@ -8,27 +8,14 @@
  * A client may require a leader: its streams end when the member has known none for three election timeouts.
  */
 import { createHash } from 'node:crypto';
+import { EventEmitter } from 'node:events';
 import { existsSync } from 'node:fs';
-import type { Duplex } from 'node:stream';
+import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { fileURLToPath } from 'node:url';
-import {
-  type handleUnaryCall,
-  logVerbosity,
-  type Metadata,
-  type MethodDefinition,
-  Server,
-  ServerCredentials,
-  type ServerDuplexStream,
-  type ServerUnaryCall,
-  type ServerWritableStream,
-  type ServiceDefinition,
-  setLogVerbosity,
-  type UntypedServiceImplementation,
-} from '@grpc/grpc-js';
-import { type ErrorResponse, errors } from '../../api/errors.ts';
+import { type ErrorResponse, errors, grpcCodes } from '../../api/errors.ts';
 import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from '../../api/lease.ts';
-import type { SnapshotRequest, SnapshotResponse } from '../../api/maintenance.ts';
+import type { SnapshotResponse } from '../../api/maintenance.ts';
 import {
   type ClientResponse,
   type RequestKind,
@@ -38,42 +25,21 @@ import {
   type SuccessResponse,
   watchRpc,
 } from '../../api/rpcs.ts';
+import { messageSchema, string, uint32 } from '../../api/schema.ts';
 import type { WatchRequest, WatchResponse } from '../../api/watch.ts';
 import { bodyOf, encodeResponse, requestOf, rpcOf } from '../../api/wire.ts';
 import { type ByteString, fromBytes, fromText } from '../../base/bytes.ts';
 import { type NodeId, noNode } from '../../base/ids.ts';
-import {
-  allUnreadBytesMax,
-  keepAlivesWaitingMax,
-  pairsPerTurn,
-  requestBytesMax,
-  unreadBytesMax,
-} from '../../limits.ts';
+import { allUnreadBytesMax, keepAlivesWaitingMax, pairsPerTurn, unreadBytesMax } from '../../limits.ts';
 import type { Log } from '../../ports.ts';
 import { answerBytes } from '../../server/apply_kv.ts';
 import type { Member } from '../../server/member.ts';
-import { errorOfReason, reasonOf, RequestFailure, statusOf } from '../config/errors.ts';
+import { errorOfReason, reasonOf, RequestFailure } from '../config/errors.ts';
 import { ifInstalled, packageRoot } from '../config/package_root.ts';
 import type { ServedMember } from '../host/member_host.ts';
 import { toStranger } from '../security/strangers.ts';
-import { gatedSocketOf } from '../security/frame_gate.ts';
 import type { CertificateNames } from '../security/tokens.ts';
-import {
-  type MessageBytes,
-  methodName,
-  methodOf,
-  served,
-  type ServedMethod,
-  serviceName,
-} from './grpc_method.ts';
-import type { GrpcFigures } from './metrics.ts';
-
-/** A message may be this much larger than a request (etcd: grpcOverheadBytes). */
-const overheadBytes = 512 * 1024;
-const uint32Max = 2 ** 32 - 1;
-
-/** Memory of one connection for streams and headers, in MB: thousands of watches share one. */
-const sessionMemoryMb = 1024;
+import { type Call, methodName, methodOf, served, type ServedMethod, serviceName } from './grpc_server.ts';
 
 /** The services of etcd that are methods of the member. */
 export function memberMethods(
@@ -83,71 +49,12 @@ export function memberMethods(
 ): readonly ServedMethod[] {
   return [
     ...unaryMethods(host, credentials),
-    leaseKeepAliveMethod(host, credentials, monitor),
-    watchMethod(host, credentials, monitor),
+    served(methodOf(rpcs.lease_keep_alive, 'bothStream'), (call) =>
+      serveKeepAlives(host, credentials, monitor, call),
+    ),
+    served(methodOf(watchRpc, 'bothStream'), (call) => serveWatch(host, credentials, monitor, call)),
     snapshotMethod(host, credentials),
   ];
-}
-
-export function newGrpcServer(streamsMax: number): Server {
-  // It would print each header that it dislikes, as long and as raw as a stranger sent it.
-  if (process.env['GRPC_VERBOSITY'] === undefined) setLogVerbosity(logVerbosity.NONE);
-  return new Server({
-    'grpc.max_receive_message_length': requestBytesMax + overheadBytes,
-    'grpc.max_send_message_length': -1,
-    'grpc.max_concurrent_streams': Math.min(streamsMax, uint32Max),
-    'grpc-node.max_session_memory': sessionMemoryMb,
-  });
-}
-
-function counted(definition: ServedMethod['definition'], bytes: MessageBytes): ServedMethod['definition'] {
-  return {
-    ...definition,
-    requestDeserialize(message) {
-      bytes.received(message.length);
-      return definition.requestDeserialize(message);
-    },
-    responseSerialize(value) {
-      const message = definition.responseSerialize(value);
-      bytes.sent(message.length);
-      return message;
-    },
-  };
-}
-
-/** Adds methods to the server, service by service. */
-export function addMethods(
-  server: Server,
-  methods: readonly ServedMethod[],
-  { bytes, calls }: { readonly bytes: MessageBytes; readonly calls: GrpcFigures },
-): void {
-  const services = new Map<string, ServedMethod[]>();
-  for (const plain of methods) {
-    const method = calls.counted(plain);
-    const name = serviceName(method.definition.path);
-    services.set(name, [...(services.get(name) ?? []), method]);
-  }
-  for (const list of services.values()) {
-    const definition: Record<string, ServedMethod['definition']> = {};
-    const implementation: UntypedServiceImplementation = {};
-    for (const method of list) {
-      const name = methodName(method.definition.path);
-      definition[name] = counted(method.definition, bytes);
-      implementation[name] = method.handler;
-    }
-    server.addService(definition as unknown as ServiceDefinition, implementation);
-  }
-}
-
-/** Takes connections that others have accepted, and found to speak HTTP/2. */
-export interface ConnectionInjector {
-  injectConnection(connection: Duplex): void;
-  drain(graceMs: number): void;
-  destroy(): void;
-}
-
-export function injectorOf(server: Server): ConnectionInjector {
-  return server.createConnectionInjector(ServerCredentials.createInsecure());
 }
 
 /** Answers below are not counted: their number is bounded by that of the streams. */
@@ -161,48 +68,27 @@ function isLarge(response: SuccessResponse): boolean {
   return bytes > smallBytes;
 }
 
-type UnaryCall = ServerUnaryCall<unknown, unknown>;
-
 /** Large answers that wait for their clients to read them. */
 class Unread {
-  /** Of all messages, ever. */
-  private sentBytes = 0;
   private allBytes = 0;
-  private readonly byClient = new Map<string, number>();
-
-  /** The same method, whose answers are counted as they are written. */
-  counted<Request, Response>(
-    definition: MethodDefinition<Request, Response>,
-  ): MethodDefinition<Request, Response> {
-    return {
-      ...definition,
-      responseSerialize: (value) => {
-        const bytes = definition.responseSerialize(value);
-        this.sentBytes += bytes.length;
-        return bytes;
-      },
-    };
-  }
+  private readonly byClient = new Map<Socket, number>();
 
   /** Whether the client of this call leaves so much lying that it gets no more. */
-  isFull(call: UnaryCall): boolean {
+  isFull(call: Call): boolean {
     if (this.allBytes <= unreadBytesMax) return false;
-    const own = this.byClient.get(peerOf(call)) ?? 0;
+    const own = this.byClient.get(call.socket) ?? 0;
     return own > unreadBytesMax || (own > 0 && this.allBytes > allUnreadBytesMax);
   }
 
-  /** Answers, and counts what that has sent until the call is over. */
-  note(call: UnaryCall, answer: () => void): void {
-    const before = this.sentBytes;
-    answer();
-    const size = this.sentBytes - before;
-    if (size < smallBytes || call.cancelled) return;
-    const client = peerOf(call);
-    this.add(client, size);
-    call.once('cancelled', () => this.add(client, -size));
+  /** Answers, and counts that until it has left. */
+  answer(call: Call, response: SuccessResponse): void {
+    const size = call.answer(bodyOf(response));
+    if (size < smallBytes) return;
+    this.add(call.socket, size);
+    call.whenFlushed(() => this.add(call.socket, -size));
   }
 
-  private add(client: string, bytes: number): void {
+  private add(client: Socket, bytes: number): void {
     this.allBytes += bytes;
     const own = (this.byClient.get(client) ?? 0) + bytes;
     if (own === 0) this.byClient.delete(client);
@@ -213,161 +99,92 @@ class Unread {
 /** All methods with one answer for one request: they go to the member as they are. */
 function unaryMethods(host: ServedMember, credentials: Credentials): readonly ServedMethod[] {
   const unread = new Unread();
-  return requestKinds
-    .filter((kind) => kind !== 'lease_keep_alive')
-    .map((kind) => {
-      const definition = unread.counted(methodOf(rpcOf(kind), 'unary'));
-      return served(definition, unaryHandler(host, credentials, unread, kind));
-    });
-}
-
-function unaryHandler(
-  host: ServedMember,
-  credentials: Credentials,
-  unread: Unread,
-  kind: RequestKind,
-): handleUnaryCall<unknown, unknown> {
-  return (call, callback) => {
-    const send = (response: SuccessResponse): void =>
-      unread.note(call, () => callback(null, bodyOf(response)));
+  const serve = (kind: RequestKind, call: Call): void => {
+    const send = (response: SuccessResponse): void => unread.answer(call, response);
     const answer = (response: ClientResponse): void => {
-      if (response.kind === 'error') callback(statusOf(response));
-      else if (unread.isFull(call) && isLarge(response)) callback(statusOf(errors.tooManyRequests));
+      if (response.kind === 'error') call.end(response);
+      else if (unread.isFull(call) && isLarge(response)) call.end(errors.tooManyRequests);
       else if (response.kind === 'range' && response.range.kvs.length > pairsPerTurn)
         setTimeout(toStranger(send), 0, response);
       else send(response);
     };
-    if (requiresLeader(call.metadata) && host.member.leader === noNode) answer(errors.noLeader);
-    else host.call(requestOf(kind, call.request), credentials.ofCall(call), answer);
+    call.onRequest = (request) => {
+      if (requiresLeader(call) && host.member.leader === noNode) answer(errors.noLeader);
+      else host.call(requestOf(kind, request), credentials.ofCall(call), answer);
+    };
   };
+  return requestKinds
+    .filter((kind) => kind !== 'lease_keep_alive')
+    .map((kind) => served<unknown, unknown>(methodOf(rpcOf(kind), 'unary'), (call) => serve(kind, call)));
 }
-
-type KeepAliveCall = ServerDuplexStream<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
 
 /** LeaseKeepAlive: a stream in which each request gets one answer, in order. */
-function leaseKeepAliveMethod(
-  host: ServedMember,
-  credentials: Credentials,
-  monitor: LeaderMonitor,
-): ServedMethod {
-  return served(methodOf(rpcs.lease_keep_alive, 'bothStream'), (call: KeepAliveCall) =>
-    serveKeepAlives(host, credentials, monitor, call),
-  );
-}
-
 function serveKeepAlives(
   host: ServedMember,
   credentials: Credentials,
   monitor: LeaderMonitor,
-  call: KeepAliveCall,
+  call: Call<LeaseKeepAliveRequest, LeaseKeepAliveResponse>,
 ): void {
   const requests: LeaseKeepAliveRequest[] = [];
   const token = credentials.ofCall(call);
-  let isOpen = true;
   let isWaiting = false;
-  let forget = (): void => undefined;
-  const fail = (reason: string): void => {
-    if (!isOpen) return;
-    close();
-    call.emit('error', statusOf(errorOfReason(reason)));
-  };
-  const close = (): void => {
-    isOpen = false;
-    forget();
-  };
-  let hasEnded = false;
+  let hasAll = false;
   const next = (): void => {
-    if (!isOpen || isWaiting) return;
+    if (isWaiting) return;
     const request = requests.shift();
-    if (requests.length === 0 && call.isPaused()) call.resume();
-    if (request === undefined) {
-      if (hasEnded) {
-        close();
-        call.end();
-      }
-      return;
-    }
+    if (requests.length === 0) call.setPaused(false);
+    if (request === undefined) return hasAll ? call.end() : undefined;
     isWaiting = true;
     host.call({ kind: 'lease_keep_alive', lease_keep_alive: request }, token, answer);
   };
   const answer = (response: ClientResponse): void => {
-    if (!isOpen) return;
     if (response.kind === 'lease_keep_alive') {
       // The next one when this is gone: who does not read is not served on.
-      call.write(response.lease_keep_alive, () => {
+      call.send(response.lease_keep_alive, () => {
         isWaiting = false;
         next();
       });
-    } else if (response.kind === 'error') fail(response.message);
+    } else if (response.kind === 'error') call.end(response);
   };
-  if (requiresLeader(call.metadata)) forget = monitor.add(fail);
-  call.on('data', (request: LeaseKeepAliveRequest) => {
-    requests.push(request);
-    if (requests.length > keepAlivesWaitingMax) call.pause();
-    if (!isWaiting) next();
-  });
-  call.on('end', () => {
-    hasEnded = true;
-    if (!isWaiting) next();
-  });
-  call.on('cancelled', close);
-  call.on('error', close);
+  if (requiresLeader(call)) call.onEnded = monitor.add(() => call.end(errors.noLeader));
+  call.onRequest = (request) => {
+    if (requests.push(request) > keepAlivesWaitingMax) call.setPaused(true);
+    next();
+  };
+  call.onRequestsEnded = () => {
+    hasAll = true;
+    next();
+  };
 }
 
-type WatchCall = ServerDuplexStream<WatchRequest, WatchResponse>;
-
-/** Watch: a stream of requests and a stream of answers, which the member sends only as fast as the connection takes them. */
-function watchMethod(host: ServedMember, credentials: Credentials, monitor: LeaderMonitor): ServedMethod {
-  return served(methodOf(watchRpc, 'bothStream'), (call: WatchCall) =>
-    serveWatch(host, credentials, monitor, call),
-  );
-}
-
+/**
+ * Watch: a stream of requests and a stream of answers, which the member sends only as fast as the connection takes them. The end of the requests is
+ * not the end of the watch: it goes on until the client cancels it or is gone.
+ */
 function serveWatch(
   host: ServedMember,
   credentials: Credentials,
   monitor: LeaderMonitor,
-  call: WatchCall,
+  call: Call<WatchRequest, WatchResponse>,
 ): void {
-  let isOpen = true;
-  let forget = (): void => undefined;
-  const end = (reason: string): void => {
-    if (!isOpen) return;
-    isOpen = false;
-    forget();
-    call.emit('error', statusOf(errorOfReason(reason)));
-  };
+  let isClosedByMember = false;
   const watch = host.openWatch(
     {
-      onAnswer(response) {
-        if (!isOpen) return;
-        call.write(response, () => {
-          if (isOpen) watch.taken(1);
-        });
+      onAnswer: (response) => call.send(response, () => watch.taken(1)),
+      onClosed(reason) {
+        isClosedByMember = true;
+        call.end(errorOfReason(reason));
       },
-      onClosed: end,
     },
     credentials.ofCall(call),
   );
-  if (!isOpen) return;
-  const close = (): void => {
-    if (!isOpen) return;
-    isOpen = false;
-    forget();
-    watch.close();
+  if (isClosedByMember) return;
+  const forget = requiresLeader(call) ? monitor.add(() => call.end(errors.noLeader)) : null;
+  call.onRequest = (request) => watch.request(request);
+  call.onEnded = () => {
+    forget?.();
+    if (!isClosedByMember) watch.close();
   };
-  if (requiresLeader(call.metadata)) {
-    forget = monitor.add((reason) => {
-      watch.close();
-      end(reason);
-    });
-  }
-  call.on('data', (request: WatchRequest) => {
-    if (isOpen) watch.request(request);
-  });
-  // The end of the requests is not the end of the watch: it goes on until the client cancels it or is gone.
-  call.on('cancelled', close);
-  call.on('error', close);
 }
 
 /** Bytes of the file in one message (etcd: snapshotSendBufferSize). */
@@ -421,26 +238,19 @@ export function snapshotError(failure: unknown): ErrorResponse {
 }
 
 function snapshotMethod(host: ServedMember, credentials: Credentials): ServedMethod {
-  const definition = methodOf(snapshotRpc, 'serverStream');
-  return served(definition, (call: ServerWritableStream<SnapshotRequest, SnapshotResponse>) => {
-    const gone = new Promise<false>((resolve) => call.once('cancelled', () => resolve(false)));
-    const pieces = snapshotPieces(host, credentials.ofCall(call));
-    sendSnapshot(pieces, (piece, sent) => void call.write(piece, sent), gone).then(
-      () => call.end(),
-      (failure: unknown) => {
-        call.emit('error', statusOf(snapshotError(failure)));
-      },
-    );
+  return served(methodOf(snapshotRpc, 'serverStream'), (call) => {
+    const gone = new Promise<false>((resolve) => (call.onEnded = () => resolve(false)));
+    call.onRequest = () => {
+      const pieces = snapshotPieces(host, credentials.ofCall(call));
+      sendSnapshot(pieces, (piece, sent) => call.send(piece, sent), gone).then(
+        () => call.end(),
+        (failure: unknown) => call.end(snapshotError(failure)),
+      );
+    };
   });
 }
 
-/** What all kinds of calls have. */
-function peerOf(call: Pick<UnaryCall, 'getPeer'>): string {
-  const socket = gatedSocketOf(call);
-  return socket === null ? call.getPeer() : `${socket.remoteAddress}:${socket.remotePort}`;
-}
-
-type SurfaceCall = Pick<UnaryCall, 'metadata' | 'getAuthContext'>;
+type Caller = Pick<Call, 'headers' | 'socket'>;
 
 /** Tells who calls: by a token, or, with --client-cert-auth, by the certificate's name. */
 export class Credentials {
@@ -451,18 +261,14 @@ export class Credentials {
     this.names = names;
   }
 
-  ofCall(call: SurfaceCall): ByteString | undefined {
-    return (
-      firstOf(call.metadata, 'token') ?? firstOf(call.metadata, 'authorization') ?? this.ofCertificate(call)
-    );
+  ofCall({ headers, socket }: Caller): ByteString | undefined {
+    const token = headers['token'] ?? headers.authorization;
+    return typeof token === 'string' ? fromText(token) : this.ofCertificate(socket);
   }
 
-  private ofCertificate(call: SurfaceCall): ByteString | undefined {
-    if (this.names === null) return undefined;
-    const socket = gatedSocketOf(call);
-    const certificate =
-      socket instanceof TLSSocket ? socket.getPeerCertificate() : call.getAuthContext()?.sslPeerCertificate;
-    const name = certificate?.subject?.CN;
+  private ofCertificate(socket: Socket): ByteString | undefined {
+    if (this.names === null || !(socket instanceof TLSSocket)) return undefined;
+    const name = socket.getPeerCertificate()?.subject?.CN;
     return typeof name === 'string' && name !== '' ? this.names.tokenFor(name) : undefined;
   }
 
@@ -472,14 +278,9 @@ export class Credentials {
   }
 }
 
-function firstOf(metadata: Metadata, name: string): ByteString | undefined {
-  const [value] = metadata.get(name);
-  return typeof value === 'string' ? fromText(value) : undefined;
-}
-
 /** Whether the caller wants no answer from a member that knows no leader (clientv3: WithRequireLeader). */
-function requiresLeader(metadata: Metadata): boolean {
-  return metadata.get('hasleader')[0] === 'true';
+function requiresLeader({ headers }: Caller): boolean {
+  return headers['hasleader'] === 'true';
 }
 
 /** Election timeouts without a leader after which streams that need one are ended (etcd: maxNoLeaderCnt). */
@@ -488,7 +289,7 @@ const leaderlessMax = 3;
 /** Ends streams of clients that require a leader when there is none for some time. */
 export class LeaderMonitor {
   private readonly member: Pick<Member, 'leader'>;
-  private readonly enders = new Set<(reason: string) => void>();
+  private readonly enders = new Set<() => void>();
   private readonly handle: NodeJS.Timeout;
   private leaderless = 0;
   private leader: NodeId = noNode;
@@ -502,7 +303,7 @@ export class LeaderMonitor {
   }
 
   /** Returns how to leave. */
-  add(end: (reason: string) => void): () => void {
+  add(end: () => void): () => void {
     this.enders.add(end);
     return () => void this.enders.delete(end);
   }
@@ -515,7 +316,7 @@ export class LeaderMonitor {
     }
     this.leaderless = leader === noNode ? this.leaderless + 1 : 0;
     if (this.leaderless < leaderlessMax) return;
-    for (const end of this.enders) end(errors.noLeader.message);
+    for (const end of this.enders) end();
     this.enders.clear();
   }
 
@@ -539,19 +340,13 @@ export function protoFolder(): string | null {
   return existsSync(`${folder}rpc.proto`) ? folder : null;
 }
 
-/** Health checks and reflection, beside the services of etcd. No client of etcd needs them, so a member does without their packages. */
-export async function addInformation(
-  server: Server,
+/** Health checks and reflection, about these methods. No client of etcd needs reflection, so a member does without its packages. */
+export async function informationMethods(
   methods: readonly ServedMethod[],
   log: Log,
-): Promise<void> {
+): Promise<ServedMethod[]> {
   const services = [...new Set(methods.map(({ definition }) => serviceName(definition.path)))];
-  const health = await ifInstalled(import('grpc-health-check'));
-  if (health === null) log.line('info', "gRPC's health service is off: npm install grpc-health-check");
-  else {
-    const serving = ['', ...services].map((name) => [name, 'SERVING'] as const);
-    new health.HealthImplementation(Object.fromEntries(serving)).addToServer(server);
-  }
+  const all = healthMethods(['', ...services]);
   const loader = await ifInstalled(import('@grpc/proto-loader'));
   const reflection = await ifInstalled(import('@grpc/reflection'));
   const folder = protoFolder();
@@ -560,6 +355,48 @@ export async function addInformation(
   else if (folder === null) log.line('warning', 'reflection is off: core/real/proto was not found');
   else {
     const definition = loader.loadSync([...protoFiles], { includeDirs: [folder], keepCase: true });
-    new reflection.ReflectionService(definition, { services }).addToServer(server);
+    new reflection.ReflectionService(definition, { services }).addToServer({
+      addService(service, handlers) {
+        for (const method of Object.values(service))
+          all.push(served(method, asStream(handlers[methodName(method.path)] as StreamHandler)));
+      },
+    });
   }
+  return all;
+}
+
+type StreamHandler = (stream: object) => void;
+
+/** For a handler that was written for a stream of grpc-js, in both directions. */
+function asStream(handle: StreamHandler): (call: Call) => void {
+  return (call) => {
+    const write = (response: unknown): void => {
+      // Who does not read is not served on.
+      call.setPaused(true);
+      call.send(response, () => call.setPaused(false));
+    };
+    const stream = Object.assign(new EventEmitter(), { write, end: () => call.end() });
+    call.onRequest = (request) => stream.emit('data', request);
+    call.onRequestsEnded = () => stream.emit('end');
+    handle(stream);
+  };
+}
+
+/** grpc.health.v1: a member that answers at all is serving, as etcd 3.4 is. */
+function healthMethods(services: readonly string[]): ServedMethod[] {
+  const request = messageSchema('HealthCheckRequest', { service: string(1) });
+  const response = messageSchema('HealthCheckResponse', { status: uint32(1) });
+  const rpc = (name: string) => ({ grpcPath: `/grpc.health.v1.Health/${name}`, request, response });
+  const [serving, serviceUnknown] = [{ status: 1 }, { status: 3 }];
+  return [
+    served(methodOf(rpc('Check'), 'unary'), (call) => {
+      call.onRequest = ({ service }) => {
+        if (services.includes(service)) call.answer(serving);
+        else call.end({ code: grpcCodes.NOT_FOUND, message: 'unknown service' });
+      };
+    }),
+    served(methodOf(rpc('Watch'), 'serverStream'), (call) => {
+      call.onRequest = ({ service }) => call.send(services.includes(service) ? serving : serviceUnknown);
+    }),
+  ];
 }

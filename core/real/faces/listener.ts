@@ -11,7 +11,6 @@ import { readFileSync } from 'node:fs';
 import { createServer, type RequestListener, type Server as HttpServer } from 'node:http';
 import { createServer as createTcpServer, type Server as NetServer, type Socket } from 'node:net';
 import { createServer as createTlsServer, type TlsOptions, type TLSSocket } from 'node:tls';
-import type { Server } from '@grpc/grpc-js';
 import { filesReserved, peerConnectionsMax } from '../../limits.ts';
 import type { Log } from '../../ports.ts';
 import { ConfigError } from '../config/errors.ts';
@@ -20,13 +19,12 @@ import {
   acknowledged,
   frameHeaderBytes,
   FrameType,
-  gated,
   padded,
   prefaceBytes,
   withPriority,
 } from '../security/frame_gate.ts';
 import { Strangers } from '../security/strangers.ts';
-import { type ConnectionInjector, injectorOf } from './grpc.ts';
+import type { GrpcServer } from './grpc_server.ts';
 import type { HttpFace } from './http.ts';
 
 /** Open calls have this long to end when the member stops. */
@@ -35,17 +33,15 @@ const closeWithinMs = 1000;
 export class ClientFace {
   private readonly http: HttpServer;
   private readonly figures: HttpServer;
-  private readonly grpc: Server;
-  private readonly injector: ConnectionInjector;
+  private readonly grpc: GrpcServer;
   private readonly listeners: Listener[] = [];
   private readonly tls: TlsOptions | null;
   private readonly strangers: Strangers;
 
-  constructor(grpc: Server, http: HttpFace, tls: TlsOptions | null, log: Log) {
+  constructor(grpc: GrpcServer, http: HttpFace, tls: TlsOptions | null, log: Log) {
     this.grpc = grpc;
     this.tls = tls;
     this.strangers = new Strangers(log);
-    this.injector = injectorOf(grpc);
     this.http = newHttpServer((request, response) => http.handle(request, response));
     this.figures = newHttpServer((request, response) => http.handleFigures(request, response));
   }
@@ -53,7 +49,7 @@ export class ClientFace {
   /** `figures`: addresses that only tell how the member does. Throws ConfigError if an address can't be had; none is held then. */
   async listen(urls: readonly ListenUrl[], figures: readonly ListenUrl[]): Promise<void> {
     const http1 = (server: HttpServer) => (connection: Socket) => void server.emit('connection', connection);
-    const http2 = (connection: Socket): void => this.injector.injectConnection(gated(connection));
+    const http2 = (connection: Socket): void => this.grpc.accept(connection);
     const all = { http1: http1(this.http), http2 };
     const few = { http1: http1(this.figures), http2: (connection: Socket) => void connection.destroy() };
     const share = sharedRoom(connectionsMax());
@@ -76,11 +72,10 @@ export class ClientFace {
 
   /** Refuses new connections and calls, and ends the rest soon. */
   async close(withinMs: number = closeWithinMs): Promise<void> {
-    this.injector.drain(withinMs);
+    this.grpc.drain();
     for (const server of [this.http, this.figures]) server.closeIdleConnections();
     await Promise.all(this.listeners.splice(0).map((listener) => listener.close(withinMs)));
-    this.injector.destroy();
-    this.grpc.forceShutdown();
+    this.grpc.destroy();
     for (const server of [this.http, this.figures]) server.closeAllConnections();
   }
 }

@@ -6,7 +6,6 @@
  * First the messages, then what each method does, then the methods over gRPC and as JSON.
  */
 import type { ServerResponse } from 'node:http';
-import type { sendUnaryData, ServerUnaryCall, ServerWritableStream } from '@grpc/grpc-js';
 import { errors, grpcCodes } from '../../api/errors.ts';
 import { messageFromJson, messageToJson, streamLine } from '../../api/json.ts';
 import { keyValue, type ResponseHeader, responseHeader } from '../../api/kv.ts';
@@ -18,10 +17,10 @@ import { type ByteString, emptyByteString } from '../../base/bytes.ts';
 import { noNode } from '../../base/ids.ts';
 import { prefixRange } from '../../client/keys.ts';
 import type { KeyValue, LeaseId } from '../../store/mvcc/revision.ts';
-import { errorOfReason, RequestFailure, statusOf } from '../config/errors.ts';
+import { errorOfReason, RequestFailure } from '../config/errors.ts';
 import type { ServedMember } from '../host/member_host.ts';
 import type { Credentials } from './grpc.ts';
-import { methodOf, served, type ServedMethod } from './grpc_method.ts';
+import { type Call, methodOf, served, type ServedMethod } from './grpc_server.ts';
 import { answerJson, beginStream, streamError } from './reply.ts';
 
 const headerField = message(1, responseHeader);
@@ -365,32 +364,31 @@ export const observeRpc: ServiceRpc<LeaderRequest, LeaderResponse> = {
 
 /** The services Lock and Election over gRPC. */
 export function lockMethods(host: ServedMember, credentials: Credentials): readonly ServedMethod[] {
-  const unary = lockRpcs.map((rpc) =>
-    served(
-      methodOf(rpc, 'unary'),
-      (call: ServerUnaryCall<unknown, unknown>, callback: sendUnaryData<unknown>) => {
-        const gone = new AbortController();
-        call.on('cancelled', () => gone.abort());
-        const client = new SessionClient(host, credentials.ofCall(call), gone.signal);
-        rpc.run(client, call.request).then(
-          (response) => callback(null, response),
-          (failure: unknown) => callback(statusOf(asFailure(failure).response)),
-        );
-      },
+  const serve =
+    <Request, Response>(
+      run: (client: SessionClient, request: Request, call: Call<Request, Response>) => Promise<unknown>,
+    ) =>
+    (call: Call<Request, Response>): void => {
+      const gone = new AbortController();
+      const client = new SessionClient(host, credentials.ofCall(call), gone.signal);
+      call.onEnded = () => gone.abort();
+      call.onRequest = (request) =>
+        void run(client, request, call).catch((failure: unknown) => {
+          if (call.isOpen) call.end(asFailure(failure).response);
+        });
+    };
+  return [
+    ...lockRpcs.map((rpc) =>
+      served(
+        methodOf(rpc, 'unary'),
+        serve(async (client, request, call) => call.answer(await rpc.run(client, request))),
+      ),
     ),
-  );
-  return [...unary, served(methodOf(observeRpc, 'serverStream'), observeHandler(host, credentials))];
-}
-
-function observeHandler(host: ServedMember, credentials: Credentials) {
-  return (call: ServerWritableStream<LeaderRequest, LeaderResponse>): void => {
-    const gone = new AbortController();
-    call.on('cancelled', () => gone.abort());
-    const client = new SessionClient(host, credentials.ofCall(call), gone.signal);
-    observe(client, call.request, (leader) => void call.write(leader)).catch((failure: unknown) => {
-      if (!gone.signal.aborted) call.emit('error', statusOf(asFailure(failure).response));
-    });
-  };
+    served(
+      methodOf(observeRpc, 'serverStream'),
+      serve((client, request, call) => observe(client, request, (leader) => call.send(leader))),
+    ),
+  ];
 }
 
 /** Anything else is a mistake of this program. */

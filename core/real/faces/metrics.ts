@@ -3,13 +3,12 @@
  * is looked up when somebody asks.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { UntypedHandleCall } from '@grpc/grpc-js';
 import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom-client';
 import { noNode } from '../../base/ids.ts';
 import { dbPath, walDirectory } from '../../server/boot.ts';
 import { etcdVersion } from '../../version.ts';
 import { type ServedMember, RequestFigures } from '../host/member_host.ts';
-import { codeNames, type MessageBytes, methodName, type ServedMethod, serviceName } from './grpc_method.ts';
+import { type CallFigures, codeNames, methodName, type ServedMethod, serviceName } from './grpc_server.ts';
 import type { HttpPart } from './reply.ts';
 
 /** Seconds: from one millisecond on, each twice the one before. */
@@ -18,7 +17,6 @@ const syncBuckets = Array.from({ length: 14 }, (_, i) => 0.001 * 2 ** i);
 /** etcd's names for what a member tells of itself, in Prometheus' text form. */
 export class MemberMetrics implements HttpPart {
   readonly registry = new Registry();
-  readonly bytes: MessageBytes;
   readonly calls: GrpcFigures;
   readonly requests: RequestFigures;
   private readonly walSyncs: Histogram;
@@ -32,17 +30,6 @@ export class MemberMetrics implements HttpPart {
     this.calls = new GrpcFigures(registry, isExtensive);
     this.requests = new RequestFigures(registry);
     const registers = [registry];
-    const received = new Counter({
-      name: 'etcd_network_client_grpc_received_bytes_total',
-      help: 'Bytes of messages from gRPC clients.',
-      registers,
-    });
-    const sent = new Counter({
-      name: 'etcd_network_client_grpc_sent_bytes_total',
-      help: 'Bytes of messages to gRPC clients.',
-      registers,
-    });
-    this.bytes = { received: (count) => received.inc(count), sent: (count) => sent.inc(count) };
     const syncs = (name: string, help: string): Histogram =>
       new Histogram({ name: `etcd_${name}_duration_seconds`, help, buckets: syncBuckets, registers });
     this.walSyncs = syncs('disk_wal_fsync', 'How long syncs of the log take.');
@@ -193,34 +180,45 @@ export function addProcessFigures({ registry }: MemberMetrics): void {
   copy('os_fd_limit', 'Files that may be open.', 'process_max_fds');
 }
 
-const okCode = 0;
-const cancelledCode = 1;
-const unknownCode = 2;
 /** Prometheus' own. */
 const secondsBuckets = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
 /** Counts of one method. Plain numbers: they are counted for every call, and read once in a while. */
-class MethodFigures {
+class MethodFigures implements CallFigures {
   readonly labels: Readonly<Record<'grpc_method' | 'grpc_service' | 'grpc_type', string>>;
-  started = 0;
-  received = 0;
-  sent = 0;
+  readonly counts = { started: 0, received: 0, sent: 0, receivedBytes: 0, sentBytes: 0 };
   /** By code. */
   readonly handled: number[] = codeNames.map(() => 0);
+  private readonly seconds: Histogram | null;
 
-  constructor({ definition: { path, requestStream, responseStream } }: ServedMethod) {
+  constructor(
+    { definition: { path, requestStream, responseStream } }: ServedMethod,
+    seconds: Histogram | null,
+  ) {
     const type = requestStream ? 'bidi_stream' : responseStream ? 'server_stream' : 'unary';
     this.labels = { grpc_method: methodName(path), grpc_service: serviceName(path), grpc_type: type };
+    this.seconds = seconds;
+  }
+
+  begin(): (code: number) => void {
+    const startedMs = this.seconds === null ? 0 : performance.now();
+    this.counts.started++;
+    return (code) => {
+      this.handled[code] = (this.handled[code] ?? 0) + 1;
+      this.seconds?.observe(this.labels, (performance.now() - startedMs) / 1000);
+    };
+  }
+
+  received(bytes: number): void {
+    this.counts.received++;
+    this.counts.receivedBytes += bytes;
+  }
+
+  sent(bytes: number): void {
+    this.counts.sent++;
+    this.counts.sentBytes += bytes;
   }
 }
-
-/** What a wrapped handler sees of a stream. */
-interface StreamCall {
-  once(event: 'finish' | 'cancelled', listener: () => void): unknown;
-  once(event: 'error', listener: (error: { readonly code?: number }) => void): unknown;
-}
-
-type UnaryCallback = (error: { readonly code?: number } | null, ...rest: unknown[]) => void;
 
 /** Calls of gRPC under the names that Go's servers use (grpc-prometheus): started, handled by code, messages; on demand the time that they took. */
 export class GrpcFigures {
@@ -230,21 +228,24 @@ export class GrpcFigures {
   constructor(registry: Registry, measuresTime: boolean) {
     const registers = [registry];
     const labelNames = ['grpc_method', 'grpc_service', 'grpc_type'];
-    const add = (name: string, help: string, value: (figures: MethodFigures) => number): void => {
+    const add = (name: string, help: string, count: keyof MethodFigures['counts'], byMethod = true): void => {
       const counter: Counter = new Counter({
-        name: `grpc_server_${name}_total`,
+        name,
         help,
-        labelNames,
+        labelNames: byMethod ? labelNames : [],
         registers,
         collect: (): void => {
           counter.reset();
-          for (const figures of this.methods) counter.inc(figures.labels, value(figures));
+          for (const { labels, counts } of this.methods) counter.inc(byMethod ? labels : {}, counts[count]);
         },
       });
     };
-    add('started', 'Calls that began.', ({ started }) => started);
-    add('msg_received', 'Messages of clients.', ({ received }) => received);
-    add('msg_sent', 'Messages to clients.', ({ sent }) => sent);
+    add('grpc_server_started_total', 'Calls that began.', 'started');
+    add('grpc_server_msg_received_total', 'Messages of clients.', 'received');
+    add('grpc_server_msg_sent_total', 'Messages to clients.', 'sent');
+    const network = 'etcd_network_client_grpc';
+    add(`${network}_received_bytes_total`, 'Bytes of messages from gRPC clients.', 'receivedBytes', false);
+    add(`${network}_sent_bytes_total`, 'Bytes of messages to gRPC clients.', 'sentBytes', false);
     const handled: Counter = new Counter({
       name: 'grpc_server_handled_total',
       help: 'Calls that ended, whatever the outcome.',
@@ -268,58 +269,9 @@ export class GrpcFigures {
         });
   }
 
-  /** The same method, counted. */
-  counted(method: ServedMethod): ServedMethod {
-    const figures = new MethodFigures(method);
+  readonly of = (method: ServedMethod): CallFigures => {
+    const figures = new MethodFigures(method, this.seconds);
     this.methods.push(figures);
-    const { requestDeserialize, responseSerialize, ...rest } = method.definition;
-    return {
-      definition: {
-        ...rest,
-        requestDeserialize(bytes) {
-          figures.received++;
-          return requestDeserialize(bytes);
-        },
-        responseSerialize(value) {
-          figures.sent++;
-          return responseSerialize(value);
-        },
-      },
-      handler: this.countedHandler(method, figures),
-    };
-  }
-
-  private countedHandler({ definition, handler }: ServedMethod, figures: MethodFigures): UntypedHandleCall {
-    const handle = handler as (call: unknown, callback?: UnaryCallback) => void;
-    const begin = (): ((code: number) => void) => {
-      const startedMs = this.seconds === null ? 0 : performance.now();
-      figures.started++;
-      let hasEnded = false;
-      return (code) => {
-        if (hasEnded) return;
-        hasEnded = true;
-        const index = code in codeNames ? code : unknownCode;
-        figures.handled[index] = (figures.handled[index] ?? 0) + 1;
-        this.seconds?.observe(figures.labels, (performance.now() - startedMs) / 1000);
-      };
-    };
-    if (!definition.requestStream && !definition.responseStream) {
-      const unary = (call: unknown, callback: UnaryCallback): void => {
-        const end = begin();
-        handle(call, (error, ...answer) => {
-          end(error === null ? okCode : (error.code ?? unknownCode));
-          callback(error, ...answer);
-        });
-      };
-      return unary as unknown as UntypedHandleCall;
-    }
-    return (call: unknown): void => {
-      const end = begin();
-      const stream = call as StreamCall;
-      stream.once('finish', () => end(okCode));
-      stream.once('cancelled', () => end(cancelledCode));
-      stream.once('error', ({ code = unknownCode }) => end(code));
-      handle(call);
-    };
-  }
+    return figures;
+  };
 }

@@ -60,18 +60,8 @@ export function gated(socket: Socket): Duplex {
   return isMended ? socket : new FrameGate(socket);
 }
 
-/** The connection of a call that came through a gate: gRPC knows neither its address nor its certificate, and has no public way to its stream. */
-export function gatedSocketOf(call: object): Socket | null {
-  const way = ['call', 'stream', 'session', 'socket', 'stream'];
-  const gate = way.reduce<unknown>(
-    (holder, name) => (holder as Record<string, unknown> | undefined)?.[name],
-    call,
-  );
-  return gate instanceof FrameGate ? gate.socket : null;
-}
-
 class FrameGate extends Duplex {
-  readonly socket: Socket;
+  private readonly socket: Socket;
   private readonly header = Buffer.alloc(frameHeaderBytes);
   private filled = 0;
   private bytesToHeader = prefaceBytes;

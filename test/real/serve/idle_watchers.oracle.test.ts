@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { rpcs, watchRpc } from '../../../core/api/rpcs.ts';
 import type { WatchRequest, WatchResponse } from '../../../core/api/watch.ts';
 import { fromText } from '../../../core/base/bytes.ts';
-import { methodOf } from '../../../core/real/faces/grpc_method.ts';
+import { methodOf } from '../../../core/real/faces/grpc_server.ts';
 import { withDetcd } from './detcd_here.ts';
 
 const streams = 100;

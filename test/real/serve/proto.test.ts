@@ -6,7 +6,7 @@ import { requestKinds, snapshotRpc, watchRpc } from '../../../core/api/rpcs.ts';
 import type { AnySchema, MessageSchema, NamedField } from '../../../core/api/schema.ts';
 import { rpcOf } from '../../../core/api/wire.ts';
 import { memberMethods, protoFiles, protoFolder } from '../../../core/real/faces/grpc.ts';
-import { methodName, serviceName } from '../../../core/real/faces/grpc_method.ts';
+import { methodName, serviceName } from '../../../core/real/faces/grpc_server.ts';
 import { lockMethods, lockRpcs, observeRpc } from '../../../core/real/faces/lock.ts';
 import { type ProtoMethod, protoSources, protoText } from './proto_text.ts';
 

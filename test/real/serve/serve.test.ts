@@ -7,7 +7,7 @@ import { revisionHeader, type Rpc, rpcs, snapshotRpc } from '../../../core/api/r
 import { encodeMessage } from '../../../core/api/wire.ts';
 import { fromText } from '../../../core/base/bytes.ts';
 import { pairsPerTurn } from '../../../core/limits.ts';
-import { methodOf } from '../../../core/real/faces/grpc_method.ts';
+import { methodOf } from '../../../core/real/faces/grpc_server.ts';
 import * as lockMessages from '../../../core/real/faces/lock.ts';
 import type { LeaseId } from '../../../core/store/mvcc/revision.ts';
 import { GrpcSession } from '../../etcd_grpc.ts';
@@ -147,6 +147,19 @@ describe('a served member', () => {
     });
     // Field 1, SERVING.
     expect(health).toBe('0801');
+    const named = (name: string): Buffer => Buffer.from(`\n${String.fromCharCode(name.length)}${name}`);
+    const other = new Promise((resolve) => {
+      client.makeUnaryRequest('/grpc.health.v1.Health/Check', raw, raw, named('other'), resolve);
+    });
+    expect(await other).toMatchObject({ code: 5 });
+    const watched = client.makeServerStreamRequest(
+      '/grpc.health.v1.Health/Watch',
+      raw,
+      raw,
+      named('etcdserverpb.KV'),
+    );
+    expect(await new Promise((resolve) => watched.once('data', resolve))).toEqual(Buffer.from('0801', 'hex'));
+    watched.on('error', () => undefined).cancel();
     const stream = client.makeBidiStreamRequest(
       '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo',
       raw,
