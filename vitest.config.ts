@@ -1,8 +1,8 @@
-import { defineConfig } from 'vitest/config';
+import { withCompiled } from './test/compiled.ts';
 // Looked for here, before the workers start: what is missing is said once.
 import './test/etcd_process.ts';
 
-export default defineConfig({
+export default withCompiled({
   test: {
     include: ['test/**/*.test.ts'],
     // `.ci/run` has these as steps of their own: test:browser, test:long, test:oracle, test:package.

@@ -5,4 +5,6 @@ requireNode();
 install();
 compile(['scenarios/cli']);
 bundle();
+// See test/compiled.ts.
+process.env.DETCD_COMPILED = '1';
 run(process.execPath, [`${root}/node_modules/vitest/vitest.mjs`, 'run', ...process.argv.slice(2)]);

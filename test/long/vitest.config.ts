@@ -1,7 +1,7 @@
 import { readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { defineConfig } from 'vitest/config';
+import { withCompiled } from '../compiled.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 
@@ -13,7 +13,7 @@ const properties = readdirSync(join(root, 'test'), { recursive: true, encoding: 
   .map((path) => `test/${path}`);
 
 /** Checks that take minutes; `.ci/run` runs them, `npm run test:long` by hand. */
-export default defineConfig({
+export default withCompiled({
   root,
   test: {
     include: ['test/long/**/*.test.ts', 'test/**/*.long.test.ts', ...properties],

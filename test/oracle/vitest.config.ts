@@ -1,9 +1,9 @@
 import { fileURLToPath } from 'node:url';
-import { defineConfig } from 'vitest/config';
+import { withCompiled } from '../compiled.ts';
 import '../etcd_process.ts';
 
 /** Tests that a real etcd judges for more than a second; `.ci/run` runs them, `npm run test:oracle` by hand. */
-export default defineConfig({
+export default withCompiled({
   root: fileURLToPath(new URL('../..', import.meta.url)),
   test: {
     include: ['test/**/*.oracle.test.ts'],

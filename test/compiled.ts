@@ -1,0 +1,25 @@
+/**
+ * `npm test` has just compiled core, sim and scenarios, so its tests take them from dist/, by Node's own loader. Through vitest's they would be
+ * transformed once more, and each use of an import would be a call of a getter. `npx vitest` compiles nothing, and takes the sources.
+ */
+import { relative, resolve, sep } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { ViteUserConfig } from 'vitest/config';
+
+const root = fileURLToPath(new URL('..', import.meta.url));
+
+function resolveId(name: string, importer = root): string | null {
+  if (!name.startsWith('.') || !name.endsWith('.ts')) return null;
+  const path = relative(root, resolve(importer, '..', name)).replaceAll(sep, '/');
+  return /^(?:core|sim|scenarios)\//.test(path) ? resolve(root, 'dist', path.replace(/\.ts$/, '.js')) : null;
+}
+
+export function withCompiled(config: ViteUserConfig): ViteUserConfig {
+  if (process.env['DETCD_COMPILED'] !== '1') return config;
+  const external = [/\/dist\/(?:core|sim|scenarios)\//];
+  return {
+    ...config,
+    plugins: [{ name: 'compiled', enforce: 'pre', resolveId }],
+    test: { ...config.test, server: { deps: { external } } },
+  };
+}
