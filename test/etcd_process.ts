@@ -9,10 +9,10 @@ import {
   statfsSync,
   writeFileSync,
 } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { hasOracle } from './oracle.ts';
+import { freePort } from './free_port.ts';
 
 const startMsMax = 15_000;
 const callMsMax = 12_000;
@@ -112,7 +112,7 @@ export class EtcdProcess {
   static async start(options: EtcdOptions = {}): Promise<EtcdProcess> {
     if (!isInstalled) throw new Error(`etcd 3.4 not found; ${remedy}`);
     for (let attempt = 1; ; attempt++) {
-      const [port, peerPort] = await freePorts();
+      const [port, peerPort] = [await freePort(), await freePort()];
       const etcd = new EtcdProcess(options, `http://127.0.0.1:${port}`, `http://127.0.0.1:${peerPort}`);
       if (await etcd.becomesHealthy()) return etcd;
       await etcd.end('SIGKILL');
@@ -252,18 +252,4 @@ function restore(snapshot: Uint8Array, directory: string, peerUrl: string): void
     `--initial-advertise-peer-urls=${peerUrl}`,
   ];
   etcdctl('snapshot', 'restore', path, '--skip-hash-check', `--data-dir=${directory}`, ...cluster);
-}
-
-/** Two different ones: both are held before either is let go. */
-async function freePorts(): Promise<readonly [number, number]> {
-  const listen = () =>
-    new Promise<ReturnType<typeof createServer>>((resolve, reject) => {
-      const server = createServer();
-      server.on('error', reject);
-      server.listen(0, '127.0.0.1', () => resolve(server));
-    });
-  const servers = [await listen(), await listen()] as const;
-  const [first, second] = servers.map((server) => (server.address() as AddressInfo).port);
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
-  return [first as number, second as number];
 }

@@ -1,7 +1,6 @@
 /** `npm run bench:real`: the same client asks a real etcd 3.4 and `detcd serve` in turn; what one takes is told as a part of the other. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
 import { cpus, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -9,6 +8,7 @@ import { Client, credentials } from '@grpc/grpc-js';
 import { rpcs } from '../../core/api/rpcs.ts';
 import { type ByteString, fromText } from '../../core/base/bytes.ts';
 import { methodOf } from '../../core/real/faces/grpc_server.ts';
+import { freePort } from '../free_port.ts';
 
 interface Figures {
   readonly perSecond: number;
@@ -35,14 +35,6 @@ const smallValue = fromText('x'.repeat(100));
 /** Of large values in one run: all stay in the database, which has a quota. */
 const largeValuesMax = 50;
 const warmUpMs = 10_000;
-
-async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const { port } = server.address() as AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
-  return port;
-}
 
 /** A server in a process of its own, on a directory of its own on the disk. */
 class Contestant {

@@ -1,5 +1,4 @@
 import { mkdtempSync, rmSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -9,6 +8,7 @@ import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { EtcdProcess, hasEtcd, withEtcd } from '../etcd_process.ts';
 import { contentsOfEtcd } from '../storage/directories.ts';
 import { detcdHere } from './run_here.ts';
+import { freePort } from '../free_port.ts';
 
 interface ImportedInfo extends RunInfo {
   readonly opened: readonly {
@@ -35,14 +35,6 @@ async function put(etcd: EtcdProcess, key: string, value: string, tries = 5): Pr
     if (tries <= 1 || !String(error).includes('timed out')) throw error;
     await put(etcd, key, value, tries - 1);
   }
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const { port } = server.address() as AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
-  return port;
 }
 
 describe.skipIf(!hasEtcd)("a real etcd's directory", () => {

@@ -1,26 +1,48 @@
 import { readFileSync, readdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { withCompiled } from '../compiled.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 
-/** The properties of `npm test` that are tried more often here: what takes its count from runs.ts. */
-const properties = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
+const read = (path: string): string => readFileSync(join(root, path), 'utf8');
+
+/** The long ones, and the properties of `npm test`, which are tried more often here: what takes its count from runs.ts. */
+const files = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
+  .map((path) => `test/${path.replaceAll(sep, '/')}`)
   // Those that a real etcd judges have a step of their own, where files come one at a time.
   .filter((path) => path.endsWith('.test.ts') && !path.endsWith('.oracle.test.ts'))
-  .filter((path) => /from '(\.\.\/)+runs\.ts'/.test(readFileSync(join(root, 'test', path), 'utf8')))
-  .map((path) => `test/${path}`);
+  .filter((path) => /^test\/long\/|\.long\./.test(path) || /from '(\.\.\/)+runs\.ts'/.test(read(path)));
 
-/** Checks that take minutes; `.ci/run` runs them, `npm run test:long` by hand. */
+/** It waits for nothing and reads no clock, so it may take as long as it likes. */
+const onlyComputes = (path: string): boolean =>
+  /^test\/(?:long|base|raft|storage|store|server|client|world|cluster|bugs|checkers|systems)\//.test(path) &&
+  !/await |child_process|\/cli\/|timeMs|performance\.now|Date\.now|timeout:/.test(read(path));
+
+/** The catalogue takes longest by far: begun last, it would run alone. */
+class CatalogueFirst extends BaseSequencer {
+  override async sort(all: TestSpecification[]): Promise<TestSpecification[]> {
+    const rank = ({ moduleId }: TestSpecification): number => (moduleId.includes('long/catalogue') ? 0 : 1);
+    return (await super.sort(all)).sort((a, b) => rank(a) - rank(b));
+  }
+}
+
+/** `.ci/run` has the `computing` part run beside its other steps, on what they leave of the processors, and then the `rest`. */
+const part = process.env['DETCD_PART'];
+
+/** Checks that take minutes: `npm run test:long`. */
 export default withCompiled({
   root,
   test: {
-    include: ['test/long/**/*.test.ts', 'test/**/*.long.test.ts', ...properties],
+    include: files.filter((path) => part === undefined || onlyComputes(path) === (part === 'computing')),
     env: { DETCD_THOROUGH: '1' },
     setupFiles: ['test/seed.ts'],
-    testTimeout: 1_200_000,
-    hookTimeout: 60_000,
+    testTimeout: part === 'computing' ? 3_600_000 : 1_200_000,
+    hookTimeout: part === 'computing' ? 3_600_000 : 60_000,
+    // A worker that gets so little time would not start in time.
+    isolate: part !== 'computing',
     maxWorkers: '100%',
+    sequence: { sequencer: CatalogueFirst },
   },
 });

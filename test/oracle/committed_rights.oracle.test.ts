@@ -14,7 +14,8 @@ import { WideIds } from '../../core/real/config/member_config.ts';
 import { headersOf } from '../../core/real/peers/dialer.ts';
 import { encodePeerMessage } from '../../core/real/peers/streams.ts';
 import { hasEtcd, withEtcd } from '../etcd_process.ts';
-import { freePort, withDetcd } from '../real/serve/detcd_here.ts';
+import { withDetcd } from '../real/serve/detcd_here.ts';
+import { freePort } from '../free_port.ts';
 
 const put = (key: string, more: object = {}): RequestOp => ({
   kind: 'put',

@@ -5,9 +5,10 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { guardOf, hasEtcd, scratchDirectory } from '../../etcd_process.ts';
 import { makeCertificates } from '../serve/certificates.ts';
-import { DetcdHere, flagsOf, freePort } from '../serve/detcd_here.ts';
+import { DetcdHere, flagsOf } from '../serve/detcd_here.ts';
 import type { Ran } from '../serve/etcdctl.ts';
 import { Lasting, type Program, programs, runHere, runWith } from './programs.ts';
+import { freePort } from '../../free_port.ts';
 
 const startMsMax = 10_000;
 const root = scratchDirectory();

@@ -7,7 +7,8 @@ import { readFlags } from '../../../core/real/config/flags.ts';
 import { serveConfigOf } from '../../../core/real/config/serve_config.ts';
 import { serve } from '../../../core/real/serve.ts';
 import { scratchDirectory } from '../../etcd_process.ts';
-import { DetcdHere, flagsOf, freePort } from './detcd_here.ts';
+import { DetcdHere, flagsOf } from './detcd_here.ts';
+import { freePort } from '../../free_port.ts';
 
 /** One unary call with bytes as they are. */
 function call(client: Client, path: string, message: Uint8Array): Promise<string> {

@@ -1,11 +1,11 @@
 /** Members in processes of their own, of detcd and of a real etcd, on loopback: a cluster as a person would start it. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { rmSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { packageRoot } from '../../../core/real/config/package_root.ts';
 import { etcdctl, guardOf, scratchDirectory } from '../../etcd_process.ts';
+import { freePort } from '../../free_port.ts';
 
 const detcdProgram = fileURLToPath(new URL('bin/detcd.mjs', packageRoot));
 const stepMsMax = 40_000;
@@ -39,20 +39,6 @@ export async function eventually<Result>(what: string, look: () => Promise<Resul
 
 export function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
-}
-
-/** Different ones: all are held before any is let go. */
-async function freePorts(count: number): Promise<readonly number[]> {
-  const servers = await Promise.all(
-    Array.from({ length: count }, async () => {
-      const server = createServer();
-      await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-      return server;
-    }),
-  );
-  const ports = servers.map((server) => (server.address() as AddressInfo).port);
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
-  return ports;
 }
 
 export class ClusterMember {
@@ -198,7 +184,7 @@ export class Cluster {
     const { firstPort } = this.options;
     const [port, peerPort] =
       firstPort === undefined
-        ? await freePorts(2)
+        ? await Promise.all(Array.from({ length: 2 }, freePort))
         : [firstPort + 2 * this.planned, firstPort + 2 * this.planned + 1];
     const name = `m${++this.planned}`;
     const [url, peerUrl] = [

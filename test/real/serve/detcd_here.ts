@@ -1,21 +1,13 @@
 /** A member as `detcd serve` runs it, in this process, on loopback and a directory of its own. */
 import { rmSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { readFlags } from '../../../core/real/config/flags.ts';
 import { serveConfigOf } from '../../../core/real/config/serve_config.ts';
 import { serve, type Served } from '../../../core/real/serve.ts';
 import { scratchDirectory } from '../../etcd_process.ts';
+import { freePort } from '../../free_port.ts';
 
 const readyMsMax = 15_000;
-
-export async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const { port } = server.address() as AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
-  return port;
-}
 
 export interface DetcdOptions {
   /** A data directory to start on, which stays; absent: a new one that goes with `end`. */

@@ -4,9 +4,10 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { detcdIn } from '../../cli/run_here.ts';
 import { hasEtcd, scratchDirectory, withEtcd } from '../../etcd_process.ts';
-import { flagsOf, freePort } from './detcd_here.ts';
+import { flagsOf } from './detcd_here.ts';
 import { runEtcdctl } from './etcdctl.ts';
 import { ServeProcess } from './serve_process.ts';
+import { freePort } from '../../free_port.ts';
 
 describe.runIf(hasEtcd)('a simulated run and a real data directory', () => {
   const folder = scratchDirectory();

@@ -10,7 +10,7 @@ import { RaftHttp } from '../../../core/real/peers/raft_http.ts';
 import { encodePeerMessage } from '../../../core/real/peers/streams.ts';
 import type { PeerAnswer, PeerCall } from '../../../core/server/ports.ts';
 import { Membership } from '../../../core/server/state.ts';
-import { freePort } from './detcd_here.ts';
+import { freePort } from '../../free_port.ts';
 
 const clusterId = 0xcdf818194e3a8c32n;
 

@@ -2,8 +2,9 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { scratchDirectory } from '../../etcd_process.ts';
-import { flagsOf, freePort } from './detcd_here.ts';
+import { flagsOf } from './detcd_here.ts';
 import { ServeProcess } from './serve_process.ts';
+import { freePort } from '../../free_port.ts';
 
 async function post(url: string, path: string, body: object): Promise<unknown> {
   const response = await fetch(`${url}/v3/${path}`, { method: 'POST', body: JSON.stringify(body) });

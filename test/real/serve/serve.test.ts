@@ -12,7 +12,8 @@ import * as lockMessages from '../../../core/real/faces/lock.ts';
 import type { LeaseId } from '../../../core/store/mvcc/revision.ts';
 import { GrpcSession } from '../../etcd_grpc.ts';
 import { scratchDirectory } from '../../etcd_process.ts';
-import { DetcdHere, freePort } from './detcd_here.ts';
+import { DetcdHere } from './detcd_here.ts';
+import { freePort } from '../../free_port.ts';
 
 function call<Request, Response>(
   client: Client,

@@ -12,8 +12,9 @@ import { WideIds } from '../../../core/real/config/member_config.ts';
 import { headersOf } from '../../../core/real/peers/dialer.ts';
 import { encodePeerMessage } from '../../../core/real/peers/streams.ts';
 import { scratchDirectory } from '../../etcd_process.ts';
-import { flagsOf, freePort } from './detcd_here.ts';
+import { flagsOf } from './detcd_here.ts';
 import { ServeProcess } from './serve_process.ts';
+import { freePort } from '../../free_port.ts';
 
 const root = scratchDirectory();
 const secret = 'a password that nobody may read';
