@@ -111,7 +111,9 @@ export class ProtobufWriter {
     this.rawVarint(field * 8 + 2);
     this.rawVarint(text.length);
     this.reserve(text.length);
-    for (let i = 0; i < text.length; i++) this.buffer[this.length++] = text.charCodeAt(i);
+    const { buffer, length } = this;
+    for (let i = 0; i < text.length; i++) buffer[length + i] = text.charCodeAt(i);
+    this.length += text.length;
   }
 
   byteStringNonEmpty(field: number, text: ByteString | undefined): void {
