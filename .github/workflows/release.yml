@@ -14,6 +14,7 @@ jobs:
         with:
           node-version: 24
       - run: npm test
+      - run: npm audit # of all packages: those that are bundled stand among the devDependencies
       - run: node tools/publish.mjs
         env:
           NPM_TOKEN: ${{ secrets.NPM_TOKEN }}

@@ -8,6 +8,9 @@
  *     text         is only read
  *
  * A command that shows no output gets fewer seeds and less time. npm scripts that `.ci/run` has as steps are left to it.
+ *
+ * In running text, an `npx detcd ...` is run after the document's blocks, unless it has a placeholder or waits for somebody. Of all that a text
+ * mentions, the scripts, files, commands and flags must exist.
  */
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
@@ -19,7 +22,8 @@ import { equipped, Job, sh, tarball, write } from './installed.ts';
 
 interface Command {
   readonly line: string;
-  readonly code: number;
+  /** Null: green or red. */
+  readonly code: number | null;
   readonly shown: string[];
 }
 
@@ -36,6 +40,17 @@ function blocksOf(path: string): { readonly language: string; readonly text: str
     text,
   }));
 }
+
+function mentionsOf(path: string): string[] {
+  const text = read(path).replaceAll(/^```[^]*?^```$/gm, '');
+  const spans = [...text.matchAll(/`(?:\w+=\S+ )?([^`]+)`/g)].map(([, span = '']) =>
+    span.replaceAll('\n', ' '),
+  );
+  return [...new Set(spans.filter((span) => /^(?:np[mx]|detcd|node) /.test(span)))];
+}
+
+const isWhole = (mention: string): boolean =>
+  mention.startsWith('npx detcd ') && !/ [A-Z]+\b(?!\d)|\.\.\.| fleet | hunt |--inspect/.test(mention);
 
 function commandsOf(language: string, text: string): Command[] {
   const commands: Command[] = [];
@@ -55,7 +70,7 @@ function commandsOf(language: string, text: string): Command[] {
 
 function shortened({ line, code, shown }: Command): string {
   if (shown.length > 0) return line;
-  const seedsMax = code === 0 ? 3 : 20;
+  const seedsMax = code === 0 || code === null ? 3 : 20;
   return line
     .replace(
       /(--seeds|--runs) (\d+)/,
@@ -98,7 +113,7 @@ async function take(command: Command, folder: string, jobs: Job[]): Promise<void
     return;
   }
   const { code, output } = await sh(line, folder);
-  expect(code, `${line}\n${output}`).toBe(command.code);
+  expect(command.code === null ? [0, 1] : [command.code], `${line}\n${output}`).toContain(code);
   const missing = command.shown.filter(
     (each) => !each.split('...').every((part) => masked(output).includes(masked(part))),
   );
@@ -135,6 +150,8 @@ async function follow(path: string): Promise<void> {
       } else if (language !== 'text')
         for (const command of commandsOf(language, text)) await take(command, folder, jobs);
     }
+    for (const line of mentionsOf(path).filter(isWhole))
+      await take({ line, code: null, shown: [] }, folder, jobs);
   } finally {
     await Promise.all(jobs.map((job) => job.stop()));
   }
@@ -162,6 +179,26 @@ it('every block says what it is, and no command stands outside of one', () => {
   }
 });
 
+it('what running text mentions is there', async () => {
+  const mentions = documents.flatMap(mentionsOf);
+  const { scripts } = JSON.parse(read('package.json')) as { scripts: object };
+  const all = (pattern: RegExp): string[] =>
+    mentions.flatMap((each) => [...each.matchAll(pattern)].map(([, found = '']) => found));
+  expect(all(/npm run (\S+)/g).filter((name) => !(name in scripts))).toEqual([]);
+  expect(all(/ ((?:test|tools)\/\S+)/g).filter((path) => !existsSync(join(root, path)))).toEqual([]);
+  const helps = new Map<string, string>();
+  for (const mention of mentions) {
+    const command = /^(?:npx )?detcd ((?:ctl(?: [a-z-]+){1,2}|fleet [a-z]+|[a-z][a-z-]*))/.exec(mention)?.[1];
+    if (command === undefined || command === 'ctl help') continue;
+    if (!helps.has(command)) {
+      const { code, output } = await sh(`node node_modules/.bin/detcd ${command} --help`, equipped());
+      expect(code, `${mention}\n${output}`).toBe(0);
+      helps.set(command, `${output} --help`);
+    }
+    for (const [flag] of mention.matchAll(/--[a-z-]+/g)) expect(helps.get(command), mention).toContain(flag);
+  }
+});
+
 it('the test that README.md shows is the one that `npm run example` runs', () => {
   expect(read('docs/PROGRAMS.md')).toContain(
     blocksOf('README.md').find(({ language }) => language === 'ts')?.text,
@@ -171,7 +208,9 @@ it('the test that README.md shows is the one that `npm run example` runs', () =>
 /** These share the clone, or etcd's ports. */
 const inTurn = (path: string): boolean =>
   inClone.includes(path) || /^(?:npx detcd serve|\$ etcd) /m.test(read(path));
-const toFollow = documents.filter((path) => blocksOf(path).some(({ language }) => language !== 'text'));
+const toFollow = documents.filter(
+  (path) => mentionsOf(path).some(isWhole) || blocksOf(path).some(({ language }) => language !== 'text'),
+);
 
 it.concurrent(toFollow.filter(inTurn).join(', '), { timeout: 600_000 }, async () => {
   for (const path of toFollow.filter(inTurn)) await follow(path);
