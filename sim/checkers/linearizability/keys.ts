@@ -44,14 +44,17 @@ export function checkLinearizability(
   history: readonly KvOperation[],
   options: KeyOptions,
 ): LinearizabilityReport {
+  const byCalls = judgeByCalls(history, options);
   const judged =
+    byCalls ??
     judgeAtOnce(history, options) ??
     judgeHistory(history, kvModelFor(history), options, (key) => ({
       refused: history.filter(({ outcome, input }) => outcome.status === 'fail' && input.key === key),
       headline: kvHeadline,
       couldExplain,
     }));
-  const revisions = checkRevisions(history, options);
+  // That pass has seen that nobody names a revision.
+  const revisions = checkRevisions(byCalls === null ? history : [], options);
   const verdict = revisions.violations.length > 0 ? 'violation' : judged.verdict;
   const revisionCheck: HistoryCheck = {
     ...revisionGuarantee,
@@ -67,10 +70,7 @@ export function checkLinearizability(
 }
 
 /** Keys whose values were each written once, without a search. Null: it takes one, or an explanation. */
-function judgeAtOnce(
-  history: readonly KvOperation[],
-  { guarantee = linearizabilityGuarantee }: CheckOptions,
-): LinearizabilityReport | null {
+function judgeAtOnce(history: readonly KvOperation[], options: CheckOptions): LinearizabilityReport | null {
   const registers = registersOf(history);
   if (registers === null) return null;
   let count = 0;
@@ -82,10 +82,142 @@ function judgeAtOnce(
     linearizations.push({ key, operations: judged.order.map((at) => ids[at] as number) });
     count += operations.count;
   }
-  const detail = `${plural(count, 'operation')} on ${plural(registers.size, 'key')}`;
+  return passed(linearizations, count, options);
+}
+
+function passed(
+  linearizations: LinearizabilityReport['linearizations'],
+  count: number,
+  { guarantee = linearizabilityGuarantee }: CheckOptions,
+): LinearizabilityReport {
+  const detail = `${plural(count, 'operation')} on ${plural(linearizations.length, 'key')}`;
   const checks = [{ ...guarantee, status: 'passed', detail } as const];
   return { verdict: 'linearizable', checks, violations: [], linearizations, explanations: [] };
 }
+
+// --- few clients on many keys
+
+/**
+ * Where operations on one key seldom overlap, the order of the calls is nearly the order that is sought. One pass finds it, and looks at each
+ * operation while it is in the processor's cache. Null: that is not all there is to it (a write without an answer, a revision to check, much
+ * overlap, a violation).
+ */
+export function judgeByCalls(
+  history: readonly KvOperation[],
+  options: CheckOptions,
+): LinearizabilityReport | null {
+  const orders = new Map<string, CallOrder>();
+  const ids = new Float64Array(history.length);
+  let count = 0;
+  for (let at = 0; at < history.length; at++) {
+    const operation = history[at] as KvOperation;
+    const { input, outcome } = operation;
+    if (at > 0 && isCalledBefore(operation, history[at - 1] as KvOperation)) return null;
+    if (outcome.status === 'fail' || (outcome.status === 'unknown' && input.kind === 'get')) continue;
+    if (outcome.status === 'unknown' || namesRevision(operation) || comparesModRevision(operation))
+      return null;
+    let order = orders.get(input.key);
+    if (order === undefined) orders.set(input.key, (order = new CallOrder(history)));
+    if (!order.add(at)) return null;
+    ids[at] = operation.id;
+    count++;
+  }
+  const linearizations = [];
+  for (const [key, order] of orders) {
+    if (!order.advance(true)) return null;
+    linearizations.push({ key, operations: order.placed.map((at) => ids[at] as number) });
+  }
+  return passed(linearizations, count, options);
+}
+
+function isCalledBefore(a: KvOperation, b: KvOperation): boolean {
+  return (a.callNs - b.callNs || a.callSequence - b.callSequence) < 0;
+}
+
+/** Steps that a key may spend on what does not fit at once: so many to begin with, and more for each operation. */
+const detours = { first: 256, perOperation: 4 } as const;
+
+/**
+ * The order of one key so far. Each operation goes to its end if it fits there. One that does not waits for those that overlap with it; if none
+ * of these helps, the last one that was placed is taken back, and the next is tried in its place:
+ *
+ *     a   put 1 |------|                       behind a b there is no place for c: b is taken back
+ *     b     put 2 |--|                         c can't pass b, which had returned: a is taken back
+ *     c                    get = 1 |--|        b a c
+ */
+class CallOrder {
+  /** Positions in the history. */
+  readonly placed: number[] = [];
+  /** In the order of their calls; the first `tried` of them lead nowhere as the next. */
+  private readonly waiting: number[] = [];
+  private tried = 0;
+  private value: string | null = null;
+  private stepsLeft: number = detours.first;
+  private readonly history: readonly KvOperation[];
+
+  constructor(history: readonly KvOperation[]) {
+    this.history = history;
+  }
+
+  /** The next that was called. False: it gives up. */
+  add(at: number): boolean {
+    this.stepsLeft += detours.perOperation;
+    if (this.waiting.length === 0 && this.place(at)) return true;
+    this.waiting.push(at);
+    return this.advance(false);
+  }
+
+  /** Goes on until all are placed, or one that is still to be called may be the next. False: it gives up. */
+  advance(isEnd: boolean): boolean {
+    const { waiting } = this;
+    while (waiting.length > 0) {
+      const next = waiting[this.tried];
+      if (next === undefined && !isEnd) return true;
+      if ((this.stepsLeft -= 1 + this.tried) < 0) return false;
+      if (next === undefined || !this.mayBeNext(next)) {
+        if (!this.takeBack()) return false;
+      } else if (this.place(next)) {
+        waiting.splice(this.tried, 1);
+        this.tried = 0;
+      } else this.tried++;
+    }
+    return true;
+  }
+
+  /** None of those that it would pass had returned before it was called. */
+  private mayBeNext(at: number): boolean {
+    const { history, waiting, tried } = this;
+    for (let i = 0; i < tried; i++)
+      if (precedes(history[waiting[i] as number] as KvOperation, history[at] as KvOperation)) return false;
+    return true;
+  }
+
+  private place(at: number): boolean {
+    const operation = this.history[at] as KvOperation;
+    const seen = found(operation);
+    if (seen !== null && seen.equal !== (seen.value === this.value)) return false;
+    const set = valueSet(operation);
+    if (set !== undefined) this.value = set;
+    this.placed.push(at);
+    return true;
+  }
+
+  private takeBack(): boolean {
+    const { history, placed, waiting } = this;
+    const last = placed.pop();
+    if (last === undefined) return false;
+    const place = waiting.findLastIndex((at) => at < last) + 1;
+    waiting.splice(place, 0, last);
+    this.tried = place + 1;
+    let value: string | null | undefined;
+    for (let i = placed.length - 1; i >= 0 && value === undefined; i--, this.stepsLeft--)
+      value = leaves(history[placed[i] as number] as KvOperation);
+    this.value = value ?? null;
+    return true;
+  }
+}
+
+// --- any history
 
 /** A key that nobody compares by mod revision is a register, which is judged faster than any model. */
 const judgeKey: Judge<KvInput, KvOutput, SearchResult | null> = (operations, budget) => {
@@ -268,7 +400,8 @@ function found({ input, outcome }: KvOperation): { value: string | null; equal: 
   if (output.kind === 'get') return { value: output.value, equal: true };
   if (output.kind === 'delete') return { value: null, equal: output.deleted === 0 };
   if (input.kind !== 'compareAndSwap' || output.kind !== 'compareAndSwap') return null;
-  return 'value' in input.expected ? { value: input.expected.value, equal: output.succeeded } : null;
+  const value = valueExpected(input.expected);
+  return value === undefined ? null : { value, equal: output.succeeded };
 }
 
 /** The value that an operation sets (null: absent), undefined if it sets none. */
