@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import type { EtcdOperation } from '../../sim/checkers/history/etcd_history.ts';
@@ -222,7 +222,8 @@ function benchWatches(): Figure[] {
 }
 
 /** Reading and judging what Jepsen wrote of transactions on lists. */
-function* benchTransactions(): Generator<Figure> {
+export function* benchTransactions(): Generator<Figure> {
+  const jar = elleJar();
   for (const writesPerKey of [50, 500]) {
     const size = { transactions: 100_000, clients: 20, keys: 20, stepsMax: 4, writesPerKey };
     const history = recordTransactions(
@@ -234,10 +235,61 @@ function* benchTransactions(): Generator<Figure> {
     const value = milliseconds(check, 'linearizable');
     const name = `transactions: 100k on lists of ${writesPerKey}, 20 clients, read and judged`;
     yield { name, unit: 'ms', value, bar: 5000, lower: true };
+    if (jar === null) continue;
+    // What Java and Clojure take to start is not counted against it.
+    const start = elleMs(jar, asEdn(history.slice(0, 1)));
+    const { verdict, ms } = elleMs(jar, text);
+    yield ratio(
+      `elle-cli's time${verdict === 'true' ? '' : `, which said "${verdict}"`}`,
+      value,
+      ms - start.ms,
+    );
   }
 }
 
-// --- beside Porcupine, where Go is installed
+// --- beside other checkers
+
+function skip(peer: string, why: string): null {
+  process.stdout.write(`SKIPPED   beside ${peer}: ${why}\n`);
+  return null;
+}
+
+function ratio(of: string, ours: number, theirs: number): Figure {
+  if (!(theirs > 0)) throw new Error(`expected ${of}, found ${theirs}`);
+  return {
+    name: `  of ${of}`,
+    unit: 'x',
+    value: Math.round((ours / theirs) * 100) / 100,
+    bar: 1,
+    lower: true,
+  };
+}
+
+function elleJar(): string | null {
+  const jar = process.env['DETCD_ELLE_JAR'] ?? '';
+  if (jar === '') return skip('elle-cli', 'DETCD_ELLE_JAR does not name its standalone jar');
+  if (!existsSync(jar)) return skip('elle-cli', `DETCD_ELLE_JAR names ${jar}, which is not there`);
+  return spawnSync('java', ['-version']).status === 0 ? jar : skip('elle-cli', 'Java is not installed');
+}
+
+/** It judges by strict serializability unless told, and prints the file's name and its verdict. */
+function elleMs(jar: string, text: string): { readonly verdict: string; readonly ms: number } {
+  const folder = mkdtempSync(join(tmpdir(), 'detcd-peer-'));
+  try {
+    const file = join(folder, 'history.edn');
+    writeFileSync(file, text);
+    const start = performance.now();
+    const { stdout, stderr } = spawnSync('java', ['-jar', jar, '--model', 'list-append', file], {
+      encoding: 'utf8',
+    });
+    const ms = performance.now() - start;
+    const verdict = /history\.edn\s+:?(true|false|unknown)/.exec(stdout)?.[1];
+    if (verdict === undefined) throw new Error(`expected a verdict of elle-cli, found: ${stdout}${stderr}`);
+    return { verdict, ms };
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}
 
 const compared: readonly (readonly [string, HistoryShape])[] = [
   ['10k operations, 3 clients, 100 keys', { ...shape(10_000, 100, 3, 0), deletes: 0, revisions: false }],
@@ -253,16 +305,19 @@ const compared: readonly (readonly [string, HistoryShape])[] = [
 /** Enough for the compiler of JavaScript to have done its work. */
 const peerRepeats = 10;
 
-/** Both judge the same operations, one after the other: what else the machine does touches both. Porcupine gives up after 20 s. */
-function* benchPeer(): Generator<Figure> {
+/** Both judge the same operations, one after the other: what else the machine does touches both. Porcupine gives up after 5 s. */
+export function* benchPorcupine(): Generator<Figure> {
   const folder = mkdtempSync(join(tmpdir(), 'detcd-peer-'));
   try {
     const program = join(folder, 'peer');
     const built = spawnSync('go', ['build', '-o', program, '.'], {
       cwd: resolve('test/bench/peer'),
-      stdio: 'ignore',
+      encoding: 'utf8',
     });
-    if (built.status !== 0) return;
+    if (built.status !== 0) {
+      skip('Porcupine', built.error === undefined ? built.stderr.trim() : 'Go is not installed');
+      return;
+    }
     for (const [name, each] of compared) {
       const history = realHistory(each, drawFrom(1));
       const file = join(folder, 'history');
@@ -276,8 +331,7 @@ function* benchPeer(): Generator<Figure> {
       const theirs = Number(micros) / 1000;
       yield { name: `registers: ${name}`, unit: 'ms', value: ours };
       const decided = verdict === 'Ok' ? '' : ', which did not decide it';
-      const ratio = Math.round((ours / theirs) * 100) / 100;
-      yield { name: `  of Porcupine's time${decided}`, unit: 'x', value: ratio, bar: 1, lower: true };
+      yield ratio(`Porcupine's time${decided}`, ours, theirs);
     }
   } finally {
     rmSync(folder, { recursive: true });
@@ -301,7 +355,7 @@ function peerLine({ input, outcome, process: client, callSequence, returnSequenc
 /** Times are of whole checks; the fastest of three. Some take seconds: each figure is told when it is there. */
 export function* benchCheckers(): Generator<Figure> {
   yield* benchRegisters();
-  yield* benchPeer();
+  yield* benchPorcupine();
   yield* benchStore();
   yield* benchStoreGrowth();
   yield* benchWatches();

@@ -4,7 +4,7 @@ import { dirname } from 'node:path';
 import { parseArgs } from 'node:util';
 import { version } from '../../core/version.ts';
 import { benchBackend } from './backend.ts';
-import { benchCheckers } from './checkers.ts';
+import { benchCheckers, benchPorcupine, benchTransactions } from './checkers.ts';
 import { type Figure, isMet } from './measure.ts';
 import { benchMvcc } from './mvcc.ts';
 import { benchRaft } from './raft.ts';
@@ -14,7 +14,9 @@ import { benchStorage } from './storage.ts';
 import { benchWal } from './wal.ts';
 import { benchWatch } from './watch.ts';
 
-const benches: Readonly<Record<string, () => Iterable<Figure> | Promise<Iterable<Figure>>>> = {
+type Benches = Readonly<Record<string, () => Iterable<Figure> | Promise<Iterable<Figure>>>>;
+
+const rooms: Benches = {
   sim: benchSim,
   raft: benchRaft,
   wal: benchWal,
@@ -25,6 +27,9 @@ const benches: Readonly<Record<string, () => Iterable<Figure> | Promise<Iterable
   watch: benchWatch,
   checkers: benchCheckers,
 };
+
+/** Two parts of `checkers` can be asked for alone. */
+const benches: Benches = { ...rooms, porcupine: benchPorcupine, elle: benchTransactions };
 
 const usage = `usage: npm run bench -- [${Object.keys(benches).join('|')}]... [--out FILE] [--require-bars]
 
@@ -46,7 +51,7 @@ async function main(): Promise<number> {
     );
     return unknown.length > 0 ? 2 : 0;
   }
-  const chosen = positionals.length > 0 ? positionals : Object.keys(benches);
+  const chosen = positionals.length > 0 ? positionals : Object.keys(rooms);
   const figures: (Figure & { readonly room: string })[] = [];
   for (const room of chosen) {
     for (const found of (await benches[room]?.()) ?? []) {

@@ -61,14 +61,12 @@ func main() {
 	model := porcupine.Model{Init: func() any { return -1 }, Step: step, Partition: partition}
 	best := time.Duration(0)
 	verdict := porcupine.Unknown
-	for i := 0; i < 10; i++ {
+	begin := time.Now()
+	for i := 0; i < 10 && time.Since(begin) < 3*time.Second; i++ {
 		start := time.Now()
-		verdict = porcupine.CheckOperationsTimeout(model, history, 20*time.Second)
+		verdict = porcupine.CheckOperationsTimeout(model, history, 5*time.Second)
 		if spent := time.Since(start); i == 0 || spent < best {
 			best = spent
-		}
-		if verdict == porcupine.Unknown {
-			break
 		}
 	}
 	fmt.Println(verdict, best.Microseconds())
