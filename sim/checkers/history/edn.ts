@@ -51,18 +51,19 @@ export function isVector(value: Edn | undefined): value is readonly Edn[] {
 
 /** Reads one value. Throws HistoryFormatError. */
 export function parseEdn(line: number, text: string): Edn {
-  const [value] = parseEdnValues(line, text, 1);
-  return value as Edn;
+  const reader = new EdnReader(line, text, 'the end of the line');
+  const value = reader.value();
+  reader.end();
+  return value;
 }
 
-/** Reads the values that stand one behind the other, so many of them at most. */
-export function parseEdnValues(line: number, text: string, valuesMax: number): Edn[] {
+/** Reads the value that a line begins with. What follows behind white space need not be EDN. */
+export function parseEdnStart(line: number, text: string): { readonly value: Edn; readonly rest: string } {
   const reader = new EdnReader(line, text, 'the end of the line');
-  const values: Edn[] = [];
-  do values.push(reader.value());
-  while (!reader.isAtEnd() && values.length < valuesMax);
-  reader.end();
-  return values;
+  const value = reader.value();
+  const rest = reader.rest();
+  if (/^\S/.test(rest)) reader.end();
+  return { value, rest: rest.trim() };
 }
 
 /** Calls back with every value of a file and the line in which it begins; those of one vector or list that holds them all. */
@@ -94,7 +95,7 @@ export function mapsIn(text: string): 'EDN' | 'JSON' | null {
 const closing: Readonly<Record<string, string>> = { '[': ']', '(': ')', '{': '}' };
 /** A character may be a bracket: `\(`. */
 const word = /\\\S[^\s,()[\]{}";]*|[^\s,()[\]{}";]+/y;
-const tag = /#[\w./-]*/y;
+const tag = /#[\w./:$-]*/y;
 /** White space, commas, comments. */
 const space = /(?:[\s,]|;[^\n]*)+/y;
 const jsonSpace = /[\s,:]+/y;
@@ -180,6 +181,10 @@ class EdnReader {
   upcoming(): string {
     this.skip();
     return this.text.slice(this.at, this.at + 200);
+  }
+
+  rest(): string {
+    return this.text.slice(this.at);
   }
 
   isAtEnd(): boolean {
@@ -295,23 +300,25 @@ class EdnReader {
   private tagged(): Edn {
     // `##Inf`
     if (this.text.startsWith('##', this.at)) return this.atom();
-    if (this.match(tag) !== '#' || this.text[this.at] !== '{') return this.value();
+    const isBare = this.match(tag) === '#';
+    // A pattern has escapes of its own.
+    if (isBare && this.text[this.at] === '"') return this.string(true);
+    if (!isBare || this.text[this.at] !== '{') return this.value();
     const items = this.items('}');
     sets.add(items);
     return items;
   }
 
-  private string(): { text: string } {
+  private string(isPattern = false): { text: string } {
     const end = endOfString(this.text, this.at);
     if (end === this.text.length) this.fail('the end of a string');
     const found = this.text.slice(this.at, end + 1);
-    this.at = end + 1;
     try {
-      // A string may go over several lines, which JSON's may not.
-      const text = JSON.parse(
-        found.replace(/\n/g, '\\n').replace(/\r/g, '\\r').replace(/\t/g, '\\t'),
-      ) as string;
+      // Line breaks and other control characters may stand in it as they are, which in JSON they may not.
+      const escaped = found.replace(/[^ -\uFFFF]/g, (each) => JSON.stringify(each).slice(1, -1));
+      const text = isPattern ? found : (JSON.parse(escaped) as string);
       for (const each of found) if (each === '\n') this.line++;
+      this.at = end + 1;
       return { text };
     } catch {
       return this.fail('a string literal');

@@ -9,7 +9,7 @@
  * `ok` means that it happened, and the value is what was seen; `fail` says only that it did not happen; `info` that nobody knows. What a history
  * is about is told by its verbs (`:f`), each workload being one record of the table below.
  */
-import { asWritten, type Edn, identityOf, isVector, parseEdnValues, textOf, visitEdn } from './edn.ts';
+import { asWritten, type Edn, identityOf, isVector, parseEdnStart, textOf, visitEdn } from './edn.ts';
 import { excerpt, HistoryFormatError, LogPairing } from './file_reading.ts';
 import type {
   Call,
@@ -82,9 +82,17 @@ class Events {
   }
 }
 
-// `INFO  jepsen.util - 0 :invoke :read nil`, `2022-03-01 12:00:00,123{GMT} INFO [worker 0] jepsen.util: 0 ...`, or the event alone.
-const head = /^(?:.*?\bjepsen\.util(?: -|:)\s+)?/;
+/**
+ * What stands before an event, by Jepsen's age and where it wrote to; in `history.txt` nothing does.
+ *
+ *     INFO  jepsen.util - 0 :invoke :read nil
+ *     INFO [2022-03-01 12:00:00,123] jepsen worker 0 - jepsen.util 0 :invoke :read nil
+ *     2026-03-01 12:00:00,123{GMT} INFO [jepsen worker 0] jepsen.print: 0 :invoke :read nil
+ */
+const head = /^(?:.*?\bjepsen\.(?:util|print)(?: -|:)?\s+)?/;
 const eventLine = /^(\d+)\s+:(\w+)\s+:([\w-]+)\s+(\S[^\n]*)$/;
+const eventStart = /^\d+(?:\s+:|\s*$)/;
+const brokenEvent = /^\d+\t:/;
 const nemesis = /^:nemesis\s/;
 const level = /^(?:\S+ \S+\s+)?(?:TRACE|DEBUG|INFO|WARN|ERROR|FATAL)\s/;
 const logger = /\s[\w.-]+(?: -|:)(?:\s|$)/;
@@ -107,10 +115,10 @@ export function readJepsenLog(text: string): JepsenHistory {
     const match = eventLine.exec(said);
     if (match === null) {
       // Others may go on for lines, with maps and traces.
-      if (level.test(content)) isOthers = said === content && logger.test(content);
-      if (isOthers || nemesis.test(said)) return;
+      if (level.test(content))
+        isOthers = said === content ? logger.test(content) : said.trim() !== '' && !eventStart.test(said);
+      if (nemesis.test(said) || (isOthers && !brokenEvent.test(said))) return;
     }
-    isOthers = false;
     const [, process, type = '', kind = '', argument = ''] = match ?? [];
     if (!types.includes(type)) {
       throw new HistoryFormatError(
@@ -119,9 +127,12 @@ export function readJepsenLog(text: string): JepsenHistory {
         excerpt(content),
       );
     }
-    // Behind the value there may be a reason.
-    const [value = null] = parseEdnValues(line, argument, 2);
-    events.add(line, Number(process), type, { kind, key: undefined, value });
+    // Behind the value there may be a reason, in any words and over any number of lines.
+    const { value, rest } = parseEdnStart(line, argument);
+    if (rest !== '' && type === 'invoke')
+      throw new HistoryFormatError(line, 'the end of the line', excerpt(rest));
+    isOthers = rest !== '';
+    events.add(line, Number(process), type, { kind: kindOf(kind), key: undefined, value });
   });
   return events.finish(true);
 }
@@ -133,7 +144,9 @@ function wordOf(value: Edn | undefined): string | null {
 }
 
 /** What Maelstrom spreads is a set that grows. */
-const aliases: Readonly<Record<string, string>> = { broadcast: 'add' };
+function kindOf(verb: string): string {
+  return verb === 'broadcast' ? 'add' : verb;
+}
 
 /** Reads maps of events, in EDN or in JSON. What the nemesis did is left out. Throws HistoryFormatError. */
 export function readJepsenMaps(text: string, isJson: boolean): JepsenHistory {
@@ -145,8 +158,7 @@ export function readJepsenMaps(text: string, isJson: boolean): JepsenHistory {
     const [process = null, type, index] = [map.get(':process'), wordOf(map.get(':type')), map.get(':index')];
     if (wordOf(process) === 'nemesis') return;
     // Elle's examples do without `:f :txn`.
-    const verb = wordOf(map.get(':f')) ?? 'txn';
-    const kind = aliases[verb] ?? verb;
+    const kind = kindOf(wordOf(map.get(':f')) ?? 'txn');
     if ((process !== null && typeof process !== 'number') || type === null || !types.includes(type))
       throw new HistoryFormatError(
         line,

@@ -27,6 +27,14 @@ describe('what Jepsen writes of registers', () => {
       'its log of today',
       (event: string) => `2024-03-01 12:00:00,123{GMT}\tINFO\t[worker 3] jepsen.util: ${event}`,
     ],
+    [
+      'its console',
+      (event: string) => `INFO [2024-03-01 12:00:00,123] jepsen worker 3 - jepsen.util ${event}`,
+    ],
+    [
+      'its newest log',
+      (event: string) => `2026-03-01 12:00:00,123{GMT}\tINFO\t[jepsen worker 3] jepsen.print: ${event}`,
+    ],
     ['history.txt', (event: string) => event],
     ['history.txt with CRLF', (event: string) => `${event}\r`],
   ])('is read: %s', (_name, written) => {
@@ -51,9 +59,29 @@ describe('what Jepsen writes of registers', () => {
     expect(judge(lines(4)).verdict).toBe('violation');
   });
 
+  it('is read with reasons in any words, over any number of lines', () => {
+    const lines = (last: string): string[] => [
+      '0\t:invoke\t:write\t3',
+      '0\t:info\t:write\t3\tindeterminate: no route to "n1 (after 3 tries',
+      '  Hint: try again]',
+      '1\t:invoke\t:read\tnil',
+      '1\t:fail\t:read\tnil\t[:unavailable no leader}',
+      last,
+    ];
+    expect(judge(lines('')).verdict).toBe('linearizable');
+    expect(() => judge(lines('1\t:invo'))).toThrow('line 6');
+    expect(() => judge(lines('1\t:invoke\t:write\t3 4'))).toThrow('line 6: expected the end of the line');
+  });
+
+  it("may be Maelstrom's broadcast", () => {
+    const lines = ['0 :invoke :broadcast 1', '0 :ok :broadcast 1', '0 :invoke :read nil', '0 :ok :read []'];
+    expect(judge(lines).verdict).toBe('violation');
+  });
+
   it('is told from what others logged', () => {
     const others = [
       'INFO  jepsen.core - Worker 0 starting',
+      'INFO  jepsen.util - Waiting for n1',
       'WARN  jepsen.core - it broke:',
       '{:a 1,',
       '\tat java.lang.Thread.run',
@@ -80,6 +108,14 @@ describe('EDN files', () => {
     );
     expect(() => visitEdn('[{:a 1}]\n{:b 1}', () => {})).toThrow('line 2: expected the end of the file');
   });
+
+  it.each(['"a \u0001 b"', '#:db{:code 7}', '#"\\d+"', '#my.Client$Gone{:at 1}'])(
+    'may have errors as Clojure prints them: %j',
+    (error) => {
+      const event = '{:process 0, :f :write, :value 1, :type';
+      expect(judge([`${event} :invoke}`, `${event} :info, :error ${error}}`]).verdict).toBe('linearizable');
+    },
+  );
 
   it('keep integers apart that no double holds', () => {
     const lines = (read: string): string[] => [
