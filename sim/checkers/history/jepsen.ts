@@ -11,16 +11,17 @@
  */
 import { asWritten, type Edn, identityOf, isVector, parseEdnStart, textOf, visitEdn } from './edn.ts';
 import { excerpt, HistoryFormatError, LogPairing } from './file_reading.ts';
-import type {
-  Call,
-  ObjectOperation,
-  Operation,
-  Outcome,
-  Step,
-  TextInput,
-  TextOperation,
-  Transaction,
-  Value,
+import {
+  type Call,
+  type ObjectOperation,
+  type Operation,
+  type Outcome,
+  type Step,
+  type TextInput,
+  type TextOperation,
+  type Transaction,
+  type Value,
+  watchWentBack,
 } from './operation.ts';
 import type { KvInput, KvOperation, KvOutput } from './registers.ts';
 
@@ -55,7 +56,7 @@ class Events {
   private processes = 0;
   private hasCalls = false;
 
-  add(line: number, process: number | null, type: string, asked: Asked): void {
+  add(line: number, process: number | null, type: string, asked: Asked, reason: string): void {
     const { kind, value } = asked;
     const isCall = type === 'invoke';
     if (isCall) this.hasCalls = true;
@@ -65,7 +66,9 @@ class Events {
     if (isCall) return;
     const outcome: Outcome<Edn> =
       type === 'ok' ? { status: 'ok', output: value } : { status: type === 'fail' ? 'fail' : 'unknown' };
-    this.pairing.answer(line, who, kind, outcome);
+    // That error is what the watch saw.
+    const isSeen = kind.endsWith('watch') && reason.includes(watchWentBack.slice(1));
+    this.pairing.answer(line, who, kind, isSeen ? { status: 'ok', output: watchWentBack } : outcome);
   }
 
   /** Examples leave out the process: an answer is that of the first open call of its kind. */
@@ -132,7 +135,7 @@ export function readJepsenLog(text: string): JepsenHistory {
     if (rest !== '' && type === 'invoke')
       throw new HistoryFormatError(line, 'the end of the line', excerpt(rest));
     isOthers = rest !== '';
-    events.add(line, Number(process), type, { kind: kindOf(kind), key: undefined, value });
+    events.add(line, Number(process), type, { kind: kindOf(kind), key: undefined, value }, rest);
   });
   return events.finish(true);
 }
@@ -167,7 +170,14 @@ export function readJepsenMaps(text: string, isJson: boolean): JepsenHistory {
       );
     if (type === 'invoke' && index !== undefined) isRepeated ||= indexes.size === indexes.add(index).size;
     const asked = { kind, key: map.get(':key'), value: map.get(':value') ?? null };
-    events.add(line, process, type, map.get(':final?') === true ? { ...asked, isFinal: true } : asked);
+    const reason = asWritten(map.get(':error') ?? '');
+    events.add(
+      line,
+      process,
+      type,
+      map.get(':final?') === true ? { ...asked, isFinal: true } : asked,
+      reason,
+    );
   };
   visitEdn(text, read, isJson);
   return events.finish(!isRepeated);

@@ -58,6 +58,9 @@ export interface Call {
 
 export type ObjectOperation = Operation<Call, unknown>;
 
+/** The answer to a watch whose client found that revisions went back, by the name of that error in Jepsen's test of etcd. */
+export const watchWentBack = ':nonmonotonic-watch';
+
 // --- texts
 
 /** A store of texts that can be appended to, as in MIT's key-value labs. An absent key holds the empty text. */

@@ -7,7 +7,7 @@
  *     process 1      polls    a   b
  *     process 2      polls        b       d      <- skips c, which others saw
  */
-import type { ObjectOperation } from '../history/operation.ts';
+import { type ObjectOperation, watchWentBack } from '../history/operation.ts';
 import { dataText } from '../linearizability/model.ts';
 import { answerOf, listOf } from './collections.ts';
 import { type Found, judgeBy, type Tally } from './tallies.ts';
@@ -46,7 +46,8 @@ function messageOf(operation: ObjectOperation, key: unknown, told: unknown): Mes
   const [offset, value] = isPlaced ? (told as readonly unknown[]) : [null, told];
   return {
     operation,
-    key: dataText(key),
+    // As the key of a map a partition is a text, whatever it is elsewhere.
+    key: typeof key === 'string' ? key.replace(/^:/, '') : dataText(key),
     value: dataText(value),
     offset: typeof offset === 'number' ? offset : -1,
   };
@@ -61,10 +62,7 @@ function sentBy(operation: ObjectOperation): Message[] {
 function polledBy(operation: ObjectOperation): Message[] {
   if (!isOk(operation)) return [];
   const polls = stepsOf(operation).flatMap(([verb, polled]) => (verb === 'poll' ? entriesOf(polled) : []));
-  // Keys of maps are texts of numbers.
-  return polls.flatMap(([key, messages]) =>
-    listOf(messages).map((each) => messageOf(operation, /^-?\d+$/.test(key) ? Number(key) : key, each)),
-  );
+  return polls.flatMap(([key, messages]) => listOf(messages).map((each) => messageOf(operation, key, each)));
 }
 
 /** `7 at 3`: a partition and an offset, or a value. */
@@ -83,6 +81,7 @@ const kafkaTally: Tally = {
       ...misplaced([...sent.filter(({ operation }) => isOk(operation)), ...polled]),
       ...lostOrForeign(sent, polled),
       ...outOfOrder(history, polled),
+      ...sentBackwards(sent),
     ];
   },
 };
@@ -177,6 +176,20 @@ function outOfOrder(history: readonly ObjectOperation[], polled: readonly Messag
   });
 }
 
+/** What one process sends to a partition comes behind what it has sent there before. */
+function sentBackwards(sent: readonly Message[]): Found[] {
+  const last = new Map<string, Message>();
+  return sent.flatMap((message): Found[] => {
+    const { operation, key, offset } = message;
+    if (!isOk(operation) || offset < 0) return [];
+    const before = last.get(placeOf(key, operation.process));
+    last.set(placeOf(key, operation.process), message);
+    if (before === undefined || before.offset <= offset) return [];
+    const text = `{}, is put at offset ${offset} of ${key}, before what it had sent earlier`;
+    return [{ text, operations: [operation, before.operation] }];
+  });
+}
+
 // --- watches
 
 interface Watcher {
@@ -190,13 +203,19 @@ const watchTally: Tally = {
   guarantee:
     'All who watch a key see the same values in the same order, each from the beginning to where it came.',
   look: (history) => {
+    const back = history.filter((operation) => answerOf(operation) === watchWentBack);
+    if (back.length > 0)
+      return back.map((each) => ({
+        text: '{}, was told of a revision that it had passed',
+        operations: [each],
+      }));
     const watchers = new Map<number, Watcher>();
     for (const operation of history) {
       const { process, outcome, input } = operation;
       if (input.f === 'write' || outcome.status !== 'ok') continue;
       const seen = new Map(entriesOf(outcome.output));
       const own = watchers.get(process) ?? { operation, log: [], revision: 0 };
-      own.log.push(...listOf(seen.get(':log')).map(dataText));
+      for (const value of listOf(seen.get(':log'))) own.log.push(dataText(value));
       own.revision = Math.max(own.revision, Number(seen.get(':revision') ?? 0));
       watchers.set(process, { ...own, operation });
     }

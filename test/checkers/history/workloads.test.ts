@@ -134,9 +134,35 @@ describe('a history of', () => {
       ['1 done assign [7]', '0 done send [[:send 7 [0 1]]]', '1 done poll [[:poll {7 [[0 1]]}]]'],
       '1 done poll [[:poll {7 [[0 1]]}]]',
     ],
+    // Maelstrom names partitions by texts.
+    [
+      'kafka',
+      ['0 done send [[:send "7" [0 1]]]', '1 done poll [[:poll {"7" [[0 1]]}]]'],
+      '2 done poll [[:poll {"7" [[1 2]]}]]',
+    ],
+    [
+      'kafka',
+      ['0 done send [[:send 7 [5 1]]]', '1 done send [[:send 7 [4 2]]]'],
+      '0 done send [[:send 7 [3 3]]]',
+    ],
+    [
+      'watch',
+      [
+        '0 done write 0',
+        '1 done watch {:revision 2, :log [0]}',
+        '1 invoke watch',
+        '1 fail watch nil, :error :timeout',
+      ],
+      '1 invoke watch\n1 fail watch nil, :error [:nonmonotonic-watch "2 after 2"]',
+    ],
   ])('%s is told from others, and judged: %j', (model, right, lie) => {
     expect(judged(ednOf(right))).toEqual([model, 'linearizable']);
     expect(judged(ednOf([...right, ...lie.split('\n')]))).toEqual([model, 'violation']);
+  });
+
+  it('a watch may be longer than a list of arguments', () => {
+    const log = `{:revision 2, :log [${'1 '.repeat(130_000)}]}`;
+    expect(judged(ednOf(['0 invoke watch', `0 ok watch ${log}`]))).toEqual(['watch', 'linearizable']);
   });
 
   it('queues may be held to more than they are by themselves, and to nothing else', () => {
