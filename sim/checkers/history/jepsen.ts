@@ -81,8 +81,25 @@ class Events {
   }
 
   finish(hasTime: boolean): JepsenHistory {
-    return { operations: this.pairing.finish(), hasCalls: this.hasCalls, hasTime };
+    return { operations: withKeysApart(this.pairing.finish()), hasCalls: this.hasCalls, hasTime };
   }
+}
+
+/** Transactions on several groups of registers name their group first, `[7 [[:r :x nil]]]`: that is their key. */
+function withKeysApart(operations: JepsenOperation[]): JepsenOperation[] {
+  const partsOf = (value: Edn): readonly [Edn, Edn] => value as unknown as readonly [Edn, Edn];
+  const isKeyed = ({ input }: JepsenOperation): boolean =>
+    isTuple(input) && !isVector(partsOf(input.value)[0]);
+  const hasSteps = ({ input }: JepsenOperation): boolean =>
+    stepsIn(partsOf(input.value)[1]).some((step) => step.length === 3 && stepKindOf(step[0]) !== undefined);
+  if (!operations.every(isKeyed) || !operations.some(hasSteps)) return operations;
+  return operations.map((operation) => {
+    const { input, outcome } = operation;
+    const [key, value] = partsOf(input.value);
+    const keyed = { ...operation, input: { ...input, key, value } };
+    if (outcome.status !== 'ok' || !isVector(outcome.output)) return keyed;
+    return { ...keyed, outcome: { status: 'ok', output: outcome.output[1] ?? null } };
+  });
 }
 
 /**
@@ -205,7 +222,12 @@ const workloads: readonly Workload[] = [
   { verbs: ['txn'], models: ['multi-register', isolation], isIt: hasStep(/^(?:read|write)$/) },
   { verbs: ['txn'], models: ['multi-register'], isIt: writesAgain },
   { verbs: ['txn'], models: [isolation, 'multi-register', 'long-fork'] },
-  { verbs: ['read', 'write'], models: ['long-fork', isolation], isIt: hasStep(/^[rw]$/) },
+  {
+    verbs: ['read', 'write'],
+    models: ['multi-register'],
+    isIt: (all) => hasStep(/^[rw]$/)(all) && (writesAgain(all) || all[0]?.input.key !== undefined),
+  },
+  { verbs: ['read', 'write'], models: ['long-fork', isolation, 'multi-register'], isIt: hasStep(/^[rw]$/) },
   { verbs: ['add', 'read', 'write'], models: ['sequential'], isIt: isOfParts },
   { verbs: ['read', 'write'], models: ['comments'], isIt: isOfAll },
   { verbs: ['read'], models: ['bank'], isIt: isOfAccounts },
@@ -255,7 +277,7 @@ function writesAgain(operations: readonly JepsenOperation[]): boolean {
     stepsIn(input.value).some(([verb, key, value]) => {
       const isDone = wordOf(verb) === 'w' && outcome.status !== 'fail';
       if (!isDone || key === undefined || value === undefined) return false;
-      return written.size === written.add(`${asWritten(key)} ${asWritten(value)}`).size;
+      return written.size === written.add(asWritten([input.key ?? null, key, value])).size;
     }),
   );
 }
@@ -274,14 +296,14 @@ function isOfParts(operations: readonly JepsenOperation[]): boolean {
 
 /** Who reads is shown all that was written: rows of a table, not the value of a register. */
 function isOfAll(operations: readonly JepsenOperation[]): boolean {
-  if (operations.some(({ input }) => input.kind === 'write' && Array.isArray(input.value) && !isTuple(input)))
-    return false;
+  const isKeyed = operations.every(({ input }) => isTuple(input));
+  const own = (value: Edn): Edn => (isKeyed && isVector(value) ? (value[1] ?? null) : value);
+  // A pair may be a version and its value.
+  const isMany = (value: Edn): boolean => Array.isArray(value) && !(isVector(value) && value.length === 2);
+  if (operations.some(({ input }) => input.kind === 'write' && isMany(own(input.value)))) return false;
   return operations.some(
     ({ input, outcome }) =>
-      input.value === null &&
-      outcome.status === 'ok' &&
-      Array.isArray(outcome.output) &&
-      outcome.output.length !== 2,
+      own(input.value) === null && outcome.status === 'ok' && isMany(own(outcome.output)),
   );
 }
 
@@ -524,16 +546,23 @@ function stepsGiven({ callNs }: ObjectOperation, value: unknown): readonly (read
   throw new HistoryFormatError(Math.floor(callNs), expected, excerpt(asWritten(ednOf(value))));
 }
 
+/** The answer has all the steps. Who reads may ask for nothing in particular. */
+function withSteps(call: ObjectOperation): ObjectOperation {
+  const { input, outcome } = call;
+  const asked = input.f === 'read' ? [] : input.value;
+  return { ...call, input: { ...input, value: outcome.status === 'ok' ? outcome.output : asked } };
+}
+
 /** Ways in which registers that are read and written together may have begun, the likeliest first. Throws HistoryFormatError. */
-export function withBeginnings(calls: readonly ObjectOperation[]): (readonly ObjectOperation[])[] {
+export function withBeginnings(asked: readonly ObjectOperation[]): (readonly ObjectOperation[])[] {
   const beginnings = new Beginnings();
+  const calls = asked.map(withSteps);
   for (const call of calls) {
-    const asked = stepsGiven(call, call.input.value);
-    const steps = call.outcome.status === 'ok' ? stepsGiven(call, call.outcome.output) : asked;
+    const steps = stepsGiven(call, call.input.value);
     /** What it found, and then what it made of it. */
     const own = new Map<string, unknown>();
     for (const [verb, name, value = null] of steps) {
-      const key = JSON.stringify(name);
+      const key = JSON.stringify([call.input.key ?? null, name]);
       if (!/^:?w/.test(String(verb))) {
         if (!own.has(key)) beginnings.saw(call, key, value);
       } else if (own.get(key) !== value) beginnings.wrote(call, key, value);
@@ -542,11 +571,16 @@ export function withBeginnings(calls: readonly ObjectOperation[]): (readonly Obj
   }
   const all = [...beginnings.all()];
   return [0, -1].map((likeliest) => {
-    const began = all.flatMap(([key, ways]) =>
-      ways.at(likeliest) === true ? [[':write', JSON.parse(key) as unknown, 0]] : [],
+    const began = new Map<string | null, unknown[]>();
+    for (const [both, ways] of all) {
+      const [key, name] = JSON.parse(both) as [string | null, unknown];
+      if (ways.at(likeliest) === true) began.set(key, [...(began.get(key) ?? []), [':write', name, 0]]);
+    }
+    if (began.size === 0) return calls;
+    const prepared = [...began].map(([key, value], place) =>
+      inTheBeginning<Call, unknown>(place, { f: 'txn', value, ...(key === null ? {} : { key }) }, value),
     );
-    if (began.length === 0) return calls;
-    return [inTheBeginning<Call, unknown>(0, { f: 'txn', value: began }, began), ...calls];
+    return [...prepared, ...calls];
   });
 }
 
@@ -574,13 +608,17 @@ export function textsOf({ operations }: JepsenHistory): TextOperation[] {
   });
 }
 
-const stepKinds: Readonly<Record<string, Step['kind']>> = {
-  append: 'append',
-  w: 'write',
-  write: 'write',
-  r: 'read',
-  read: 'read',
-};
+const stepKinds = new Map<string | null, Step['kind']>([
+  ['append', 'append'],
+  ['w', 'write'],
+  ['write', 'write'],
+  ['r', 'read'],
+  ['read', 'read'],
+]);
+
+function stepKindOf(verb: Edn | undefined): Step['kind'] | undefined {
+  return stepKinds.get(wordOf(verb));
+}
 
 /** Transactions of lists (`:append`) or of registers (`:w`), both with `:r`. Throws HistoryFormatError. */
 export function transactionsOf({ operations, hasCalls }: JepsenHistory): Transaction[] {
@@ -588,18 +626,18 @@ export function transactionsOf({ operations, hasCalls }: JepsenHistory): Transac
     const { input, outcome, callNs, returnNs } = operation;
     const transaction = {
       ...operation,
-      input: { kind: 'txn', steps: stepsOf(Math.floor(callNs), input.value) } as const,
+      input: { kind: 'txn', steps: stepsOf(Math.floor(callNs), input.value, input.key) } as const,
     };
     const times = hasCalls ? {} : { returnNs: null, returnSequence: null };
     if (outcome.status !== 'ok') return { ...transaction, ...times, outcome };
     const output = hasCalls
-      ? stepsOf(Math.floor(returnNs ?? callNs), outcome.output)
+      ? stepsOf(Math.floor(returnNs ?? callNs), outcome.output, input.key)
       : transaction.input.steps;
     return { ...transaction, ...times, outcome: { status: 'ok', output } };
   });
 }
 
-function stepsOf(line: number, value: Edn): Step[] {
+function stepsOf(line: number, value: Edn, group: Edn | undefined): Step[] {
   const fail = (found: Edn): never => {
     throw new HistoryFormatError(
       line,
@@ -611,11 +649,12 @@ function stepsOf(line: number, value: Edn): Step[] {
   return (value as readonly Edn[]).map((step): Step => {
     if (!Array.isArray(step) || step.length < 2 || step.length > 3) return fail(step);
     const [verb, key, own = null] = step as readonly Edn[];
-    const kind = stepKinds[wordOf(verb) ?? ''];
+    const kind = stepKindOf(verb);
     if (kind === undefined || key === undefined || (kind !== 'read' && own === null)) return fail(step);
+    const name = textOf(group === undefined ? key : [group, key]);
     return kind === 'read' && Array.isArray(own)
-      ? { kind, key: textOf(key), value: listOf(own as readonly Edn[]) }
-      : { kind, key: textOf(key), value: isAtom(own) ? own : textOf(own) };
+      ? { kind, key: name, value: listOf(own as readonly Edn[]) }
+      : { kind, key: name, value: isAtom(own) ? own : textOf(own) };
   });
 }
 

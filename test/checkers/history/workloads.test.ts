@@ -134,6 +134,38 @@ describe('a history of', () => {
       ['1 done assign [7]', '0 done send [[:send 7 [0 1]]]', '1 done poll [[:poll {7 [[0 1]]}]]'],
       '1 done poll [[:poll {7 [[0 1]]}]]',
     ],
+    // Several tests in one, each with a key.
+    [
+      'multi-register',
+      ['0 done txn [1 [[:write :x 1]]]', '0 done txn [2 [[:read :x 0]]]', '0 done txn [3 [[:read :x nil]]]'],
+      '0 done txn [2 [[:read :x 1]]]',
+    ],
+    [
+      'multi-register',
+      ['0 done write [1 [[:w 0 1] [:w 1 2]]]', '0 invoke read [1 nil]', '0 ok read [1 [[:r 1 2] [:r 0 1]]]'],
+      '0 invoke read [1 nil]\n0 ok read [1 [[:r 1 1]]]',
+    ],
+    [
+      'multi-register',
+      ['0 done write [[:w 0 1]]', '0 done write [[:w 0 2]]', '0 done write [[:w 0 1]]'],
+      '0 done read [[:r 0 2]]',
+    ],
+    [
+      'strict-serializable',
+      ['0 done txn [1 [[:append :x 1]]]', '0 done txn [2 [[:r :x []]]]'],
+      '0 done txn [1 [[:r :x []]]]',
+    ],
+    [
+      'comments',
+      [
+        '0 done write [1 1]',
+        '0 done write [2 2]',
+        '0 done write [1 3]',
+        '0 invoke read [1 nil]',
+        '0 ok read [1 #{1 3}]',
+      ],
+      '0 invoke read [1 nil]\n0 ok read [1 #{3}]',
+    ],
     // Maelstrom names partitions by texts.
     [
       'kafka',
