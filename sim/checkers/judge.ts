@@ -23,6 +23,7 @@ import {
   textsOf,
   transactionsOf,
   withBeginnings,
+  withFinalReads,
 } from './history/jepsen.ts';
 import { isJsonLines, parseJsonLines, readJsonLines } from './history/json_lines.ts';
 import type { ObjectOperation, Transaction } from './history/operation.ts';
@@ -260,6 +261,7 @@ function judgeJepsen(recorded: Recorded & { jepsen: JepsenHistory }, options: Ju
   if (model === 'registers') return byKeys(form, model, count, judgeRegisters(jepsen, budget));
   const judge = (calls: readonly ObjectOperation[]): LinearizabilityReport =>
     (objects[model] as JudgeObject)(calls, { ...budget, describe: callWords });
+  if (model === 'eventual-counter') return byKeys(form, model, count, judge(callsOf(withFinalReads(jepsen))));
   if (model !== 'multi-register') return byKeys(form, model, count, judge(callsOf(jepsen)));
   const [first, other] = withBeginnings(callsOf(jepsen)) as [ObjectOperation[], ObjectOperation[]];
   const report = judge(first);

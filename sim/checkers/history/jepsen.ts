@@ -239,11 +239,15 @@ const workloads: readonly Workload[] = [
   { verbs: ['push', 'pop'], models: ['stack'] },
   {
     verbs: ['add', 'read'],
-    models: ['eventual-counter', 'counter'],
+    models: ['eventual-counter', 'counter-bounds', 'counter'],
     isIt: (all) => isCounted(all) && all.some(isFinal),
   },
-  { verbs: ['add', 'read'], models: ['counter', 'set', 'linearizable-set'], isIt: isCounted },
-  { verbs: ['add', 'read'], models: ['set', 'linearizable-set', 'counter'] },
+  {
+    verbs: ['add', 'read'],
+    models: ['counter-bounds', 'counter', 'eventual-counter', 'set', 'linearizable-set'],
+    isIt: isCounted,
+  },
+  { verbs: ['add', 'read'], models: ['set', 'linearizable-set', 'counter-bounds', 'counter'] },
   // What was taken out again is not lost: only an order tells.
   { verbs: ['add', 'read', 'remove', 'contains'], models: ['linearizable-set'] },
   { verbs: ['generate'], models: ['unique-ids', 'growing-ids'] },
@@ -313,6 +317,16 @@ function isOfAccounts(operations: readonly JepsenOperation[]): boolean {
 
 function isFinal({ input }: JepsenOperation): boolean {
   return input.isFinal === true;
+}
+
+/** A log does not say which reads were the final ones: then they are those that each process ends with. */
+export function withFinalReads(history: JepsenHistory): JepsenHistory {
+  if (history.operations.some(isFinal)) return history;
+  const last = new Map(history.operations.map((each) => [each.process, each]));
+  const operations = history.operations.filter(
+    (each) => each.input.kind !== 'read' || last.get(each.process) === each,
+  );
+  return { ...history, operations };
 }
 
 /** A counter is read as a number, a set as what is in it. */

@@ -547,7 +547,7 @@ function checkRevisions(
 ): { readonly looked: number; readonly violations: readonly HistoryViolation[] } {
   const parts = hasVersions ? [...partsOf(history, { part: ({ key }: KvInput) => key }).values()] : [history];
   const checks = parts.map((part) => new RevisionCheck(part, time));
-  for (const check of checks) check.run();
+  for (const check of checks) check.run(hasVersions);
   return {
     looked: checks.reduce((sum, { looked }) => sum + looked, 0),
     violations: checks.flatMap(({ violations }) => violations).slice(0, violationsMax),
@@ -567,11 +567,30 @@ class RevisionCheck {
     this.wording = new Wording(fullModel(kvModelFor([])), time);
   }
 
-  run(): void {
+  run(areVersions: boolean): void {
     if (!this.history.some(namesRevision)) return;
     this.ownRevisions();
     this.realTime();
     this.readRevisions();
+    if (areVersions) this.versionsCount();
+  }
+
+  /** A version counts the writes of its key. */
+  private versionsCount(): void {
+    const { history } = this;
+    let writes = 0;
+    for (const event of timelineOf(history, isOpen).events) {
+      const operation = history[event < 0 ? ~event : event] as KvOperation;
+      if (event >= 0 && valueSet(operation) !== undefined) writes++;
+      const version = event < 0 ? (answerOf(operation)?.revision ?? 0) : 0;
+      if (version <= writes) continue;
+      const asked = `only ${plural(writes, 'write')} can have been done by then`;
+      return this.violate(
+        `${this.wording.name(operation)} was told version ${version}, but ${asked}`,
+        operation,
+        [],
+      );
+    }
   }
 
   private violate(sentence: string, first: KvOperation, others: readonly KvOperation[]): void {

@@ -257,36 +257,43 @@ export const judgeGrowingIds: Fast = (operations) => {
   return found(isOnce && isGrowing, operations.length);
 };
 
-/**
- * A read lies between the least and the most that the adds can make by then. That is necessary, not enough: what lies between is for the search.
- */
+/** A read out of its bounds is wrong in every order. What lies between them is for the search. */
 export function judgeCounter(initial: number): Fast {
-  return (operations) => {
-    const { events } = timelineOf(operations, isOpen);
-    let [least, most] = [initial, initial];
-    const bounds = new Map<number, { least: number; most: number }>();
-    for (const event of events) {
-      const at = event < 0 ? ~event : event;
-      const { input } = operations[at] as ObjectOperation;
-      const by = typeof input.value === 'number' ? input.value : 1;
-      if (input.f !== 'read') {
-        // Until it returns it may have been done or not.
-        const [low, high] =
-          event < 0 ? [Math.max(by, 0), Math.min(by, 0)] : [Math.min(by, 0), Math.max(by, 0)];
-        [least, most] = [least + low, most + high];
-        for (const read of bounds.values()) {
-          if (event >= 0) [read.least, read.most] = [read.least + low, read.most + high];
-        }
-      } else if (event >= 0) bounds.set(at, { least, most });
-      else {
-        const output = answerOf(operations[at] as ObjectOperation);
-        const read = bounds.get(at);
-        bounds.delete(at);
-        const isOut =
-          typeof output === 'number' && read !== undefined && (output < read.least || output > read.most);
-        if (isOut) return found(false, operations.length);
+  return (operations) =>
+    outOfBounds(operations, initial).length > 0 ? found(false, operations.length) : null;
+}
+
+interface Bounds {
+  readonly read: ObjectOperation;
+  least: number;
+  most: number;
+}
+
+/** Reads of a counter that don't lie between the least and the most that the adds can make by then. None of the operations has failed. */
+export function outOfBounds(operations: readonly ObjectOperation[], initial: number): Bounds[] {
+  let [least, most] = [initial, initial];
+  const reading = new Map<number, Bounds>();
+  const wrong: Bounds[] = [];
+  for (const event of timelineOf(operations, isOpen).events) {
+    const at = event < 0 ? ~event : event;
+    const operation = operations[at] as ObjectOperation;
+    const { f, value } = operation.input;
+    const output = answerOf(operation);
+    if (f !== 'read') {
+      const by = typeof value === 'number' ? value : 1;
+      // Until it returns it may have been done or not.
+      const [low, high] = event < 0 ? [Math.max(by, 0), Math.min(by, 0)] : [Math.min(by, 0), Math.max(by, 0)];
+      [least, most] = [least + low, most + high];
+      for (const each of reading.values()) {
+        if (event >= 0) [each.least, each.most] = [each.least + low, each.most + high];
       }
+    } else if (typeof output !== 'number') continue;
+    else if (event >= 0) reading.set(at, { read: operation, least, most });
+    else {
+      const bounds = reading.get(at) as Bounds;
+      reading.delete(at);
+      if (output < bounds.least || output > bounds.most) wrong.push(bounds);
     }
-    return null;
-  };
+  }
+  return wrong;
 }

@@ -10,7 +10,7 @@ import type { CheckOptions, LinearizabilityReport } from '../linearizability/che
 import { Wording } from '../linearizability/explanation.ts';
 import { dataText, fullModel } from '../linearizability/model.ts';
 import { type Guarantee, type HistoryCheck, milliseconds, plural } from '../linearizability/report.ts';
-import { answerOf, describeCall, listOf } from './collections.ts';
+import { answerOf, describeCall, listOf, outOfBounds } from './collections.ts';
 
 export interface Found {
   /** `{}` stands for the first of the operations. */
@@ -110,8 +110,26 @@ const uniqueIdsTally: Tally = {
   },
 };
 
-/** Sums are told one by one for so many adds without an answer; of more only the bounds. */
-const unknownAddsMax = 12;
+const counterBoundsTally: Tally = {
+  name: 'counter bounds',
+  isInTime: true,
+  guarantee:
+    'A read lies between what had certainly been added when it began and what may have been when it returned.',
+  look: (history) => {
+    const done = history.filter(({ outcome }) => outcome.status !== 'fail');
+    return outOfBounds(done, 0).map(({ read, least, most }) => ({
+      text: `{}, and all that was added by then is ${rangeText(least, most)}`,
+      operations: [read],
+    }));
+  },
+};
+
+function rangeText(least: number, most: number): string {
+  return least === most ? String(least) : `${least} to ${most}`;
+}
+
+/** So many sums that adds without an answer can make are told one by one; of more only the bounds. */
+const sumsMax = 4096;
 
 const eventualCounterTally: Tally = {
   name: 'eventual counter',
@@ -129,12 +147,12 @@ const eventualCounterTally: Tally = {
       unknown.filter((each) => each * sign > 0).reduce((a, b) => a + b, sum),
     ) as [number, number];
     let sums = new Set([sum]);
-    if (unknown.length <= unknownAddsMax)
-      for (const add of unknown) sums = new Set([...sums].flatMap((each) => [each, each + add]));
+    for (const add of unknown)
+      if (add !== 0 && sums.size <= sumsMax) sums = new Set([...sums].flatMap((each) => [each, each + add]));
     return reads.flatMap((read): Found[] => {
       const shown = Number((read.outcome as { readonly output?: unknown }).output);
-      const isRight = unknown.length > unknownAddsMax ? shown >= least && shown <= most : sums.has(shown);
-      const expected = least === most ? String(sum) : `${least} to ${most}`;
+      const isRight = sums.size > sumsMax ? shown >= least && shown <= most : sums.has(shown);
+      const expected = rangeText(least, most);
       return isRight ? [] : [{ text: `{}, and all that was added is ${expected}`, operations: [read] }];
     });
   },
@@ -159,13 +177,16 @@ const bankTally: Tally = {
         },
       ];
     });
-    const [first] = reads;
-    if (first === undefined) return 'nobody read the accounts';
+    if (reads.length === 0) return 'nobody read the accounts';
+    // The history does not say what the sum is: what most reads show.
+    const votes = new Map<number, number>();
+    for (const { sum } of reads) votes.set(sum, (votes.get(sum) ?? 0) + 1);
+    const usual = reads.reduce((a, b) => ((votes.get(b.sum) ?? 0) > (votes.get(a.sum) ?? 0) ? b : a));
     return reads.flatMap(({ operation, sum, isBelow, isEmpty }) => [
       ...(isEmpty ? [{ text: '{}, shows an account without a balance', operations: [operation] }] : []),
-      ...(sum === first.sum
+      ...(sum === usual.sum
         ? []
-        : [{ text: `{}, shows ${sum} in all, not ${first.sum}`, operations: [operation, first.operation] }]),
+        : [{ text: `{}, shows ${sum} in all, not ${usual.sum}`, operations: [operation, usual.operation] }]),
       ...(isBelow ? [{ text: '{}, shows an account below zero', operations: [operation] }] : []),
     ]);
   },
@@ -238,5 +259,6 @@ export const tallies = {
   'total-queue': judgeBy(totalQueueTally),
   'unique-ids': judgeBy(uniqueIdsTally),
   bank: judgeBy(bankTally),
+  'counter-bounds': judgeBy(counterBoundsTally),
   'eventual-counter': judgeBy(eventualCounterTally),
 } as const;

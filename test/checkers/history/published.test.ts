@@ -193,7 +193,7 @@ it.each<readonly [model: string, verdict: string, text: readonly string[]]>([
     'violation',
     [...whole('read', 0, 'nil', '{0 100, 7 0, 1 0}'), ...whole('read', 0, 'nil', '{0 101, 7 -1, 1 0}')],
   ],
-  ['counter', 'linearizable', [...whole('add', 0, '1'), ...whole('add', 0, '1')]],
+  ['counter-bounds', 'linearizable', [...whole('add', 0, '1'), ...whole('add', 0, '1')]],
 ])('%s: %s, %j', (model, verdict, text) => {
   const found = judgeRecorded(parseRecorded(text.join('\n')), { stepsMax: 10_000 });
   expect([found.model, found.verdict]).toEqual([model, verdict]);

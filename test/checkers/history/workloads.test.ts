@@ -96,9 +96,9 @@ describe('a history of', () => {
       ],
       '0 invoke read [b nil]\n0 ok read [b []]',
     ],
-    ['counter', ['0 done add 1', '0 done add 1', '0 invoke read', '0 ok read 2'], '0 done read 1'],
+    ['counter-bounds', ['0 done add 1', '0 done add 1', '0 invoke read', '0 ok read 2'], '0 done read 1'],
     [
-      'counter',
+      'counter-bounds',
       ['0 done add [a 1]', '0 done add [b 5]', '0 invoke read [a nil]', '0 ok read [a 1]'],
       '0 invoke read [b nil]\n0 ok read [b 1]',
     ],
@@ -133,6 +133,13 @@ describe('a history of', () => {
       'kafka',
       ['1 done assign [7]', '0 done send [[:send 7 [0 1]]]', '1 done poll [[:poll {7 [[0 1]]}]]'],
       '1 done poll [[:poll {7 [[0 1]]}]]',
+    ],
+    ['counter-bounds', ['0 invoke add 5', '0 fail add 5', '0 done read 0'], '0 done read 5'],
+    // A version counts writes, also those without an answer.
+    [
+      'registers',
+      ['0 invoke write [7 [nil 1]]', '0 info write', '1 invoke write [7 [nil 2]]', '1 ok write [7 [2 2]]'],
+      '1 invoke write [7 [nil 3]]\n1 ok write [7 [4 3]]',
     ],
     // Several tests in one, each with a key.
     [
@@ -197,6 +204,18 @@ describe('a history of', () => {
     expect(judged(ednOf(['0 invoke watch', `0 ok watch ${log}`]))).toEqual(['watch', 'linearizable']);
   });
 
+  it('a counter is held to its bounds, as Jepsen does, and to an order if that is asked for', () => {
+    const back = ednOf(['0 invoke add 1', '1 done read 1', '1 done read 0', '0 ok add 1']);
+    expect(judged(back)).toEqual(['counter-bounds', 'linearizable']);
+    expect(judged(back, 'counter')).toEqual(['counter', 'violation']);
+  });
+
+  it('a bank blames the read that differs from most, also if it is the first', () => {
+    const text = ednOf(['0 done read {0 4, 1 5}', '1 done read {0 5, 1 5}', '2 done read {0 3, 1 7}']);
+    const { violations } = judgeRecorded(parseRecorded(text), { stepsMax: 1 });
+    expect(violations.map(({ sentence }) => sentence)).toEqual([expect.stringContaining('9 in all, not 10')]);
+  });
+
   it('queues may be held to more than they are by themselves, and to nothing else', () => {
     const queue = ednOf(['0 done enqueue 1', '0 done enqueue 2', '0 invoke dequeue', '0 ok dequeue 2']);
     expect(judged(queue, 'fifo-queue')).toEqual(['fifo-queue', 'violation']);
@@ -231,6 +250,17 @@ describe("Maelstrom's counters", () => {
     expect(judged(text(3))).toEqual(['eventual-counter', 'linearizable']);
     expect(judged(text(2))[1]).toBe('linearizable');
     expect(judged(text(1))[1]).toBe('violation');
+  });
+
+  it('are judged by the last read of each process where none is called final', () => {
+    const lost = Array.from({ length: 20 }, (_, at) => [
+      `${at + 1} invoke add 2`,
+      `${at + 1} info add 2`,
+    ]).flat();
+    const ending = (last: number): string =>
+      ednOf([...lost, '0 done add 2', '0 done read 0', `0 done read ${last}`]);
+    expect(judged(ending(8), 'eventual-counter')[1]).toBe('linearizable');
+    expect(judged(ending(7), 'eventual-counter')[1]).toBe('violation');
   });
 });
 
