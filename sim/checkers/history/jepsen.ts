@@ -304,7 +304,7 @@ function isOfAll(operations: readonly JepsenOperation[]): boolean {
   const own = (value: Edn): Edn => (isKeyed && isVector(value) ? (value[1] ?? null) : value);
   // A pair may be a version and its value.
   const isMany = (value: Edn): boolean => Array.isArray(value) && !(isVector(value) && value.length === 2);
-  if (operations.some(({ input }) => input.kind === 'write' && isMany(own(input.value)))) return false;
+  if (operations.some(({ input }) => input.kind === 'write' && Array.isArray(own(input.value)))) return false;
   return operations.some(
     ({ input, outcome }) =>
       own(input.value) === null && outcome.status === 'ok' && isMany(own(outcome.output)),
