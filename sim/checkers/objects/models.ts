@@ -93,17 +93,23 @@ export const multiRegisterModel: ObjectModel<ReadonlyMap<string, unknown>> = {
   ...object,
   initial: new Map(),
   step: (held, { value }, output) => {
-    const next = new Map(held);
+    // Most steps that are tried are reads, and copy nothing.
+    let next: Map<string, unknown> | undefined;
     for (const [at, each] of listOf(value).entries()) {
       const [f, key, written] = listOf(each);
-      if (isWrite(f)) next.set(dataText(key), written);
+      if (isWrite(f)) (next ??= new Map(held)).set(dataText(key), written);
       else if (
         output !== undefined &&
-        !same(next.get(dataText(key)) ?? null, listOf(listOf(output)[at])[2] ?? null)
+        !same((next ?? held).get(dataText(key)) ?? null, listOf(listOf(output)[at])[2] ?? null)
       )
         return impossible;
     }
-    return next;
+    return next ?? held;
+  },
+  key: (held) => {
+    let text = '';
+    for (const key of [...held.keys()].sort(compareStrings)) text += `${key}=${dataText(held.get(key))} `;
+    return text;
   },
   writes: ({ value }) => listOf(value).some((each) => isWrite(listOf(each)[0])),
 };
