@@ -22,6 +22,8 @@ export function failureReason(error: unknown): string {
     EISDIR: 'it is a directory',
     ENOSPC: 'no space left on the disk',
     EROFS: 'the file system is read-only',
+    ERR_STRING_TOO_LONG: 'expected a text of less than 512 MiB, found more',
+    ERR_FS_FILE_TOO_LARGE: 'expected a file of less than 2 GiB, found more',
   };
   return (code === undefined ? undefined : known[code]) ?? error.message;
 }

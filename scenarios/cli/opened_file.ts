@@ -41,13 +41,27 @@ function readAll(path: string): Buffer {
     // Memory that nobody has written to costs nothing.
     const bytes = Buffer.allocUnsafe(streamBytesMax);
     for (let length = 0; length < bytes.length;) {
-      const more = readSync(file, bytes, length, bytes.length - length, null);
+      const more = readMore(file, bytes, length);
       if (more === 0) return bytes.subarray(0, length);
       length += more;
     }
     throw new Error(`expected its end within ${streamBytesMax >> 20} MiB, found more`);
   } finally {
     if (file !== 0) closeSync(file);
+  }
+}
+
+const pauseMs = 2;
+
+/** Node makes the standard input non-blocking: a pipe whose writer is slower than we are is empty for now, and has not ended. */
+function readMore(file: number, bytes: Buffer, from: number): number {
+  for (;;) {
+    try {
+      return readSync(file, bytes, from, bytes.length - from, null);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'EAGAIN') throw error;
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, pauseMs);
+    }
   }
 }
 

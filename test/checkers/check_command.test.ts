@@ -1,5 +1,13 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
@@ -180,11 +188,13 @@ describe('detcd check of several files', () => {
 
 describe('detcd check of odd files', () => {
   it('reads the standard input, and pipes, packed or not', () => {
-    for (const [packed, name] of [
-      ['packed.jsonl.gz', '-'],
-      ['good.jsonl', '/dev/stdin'],
+    // More than a pipe holds, so that the pause comes when the reader is at work.
+    const slowly = `(cat "$0"; yes '' | head -c 70000; sleep 0.05)`;
+    for (const [writer, packed, name] of [
+      ['cat "$0"', 'packed.jsonl.gz', '/dev/stdin'],
+      [slowly, 'good.jsonl', '-'],
     ] as const) {
-      const piped = ['-c', 'cat "$0" | "$1" "$2" check "$3"', file(packed), process.execPath, bin, name];
+      const piped = ['-c', `${writer} | "$1" "$2" check "$3"`, file(packed), process.execPath, bin, name];
       const child = spawnSync('sh', piped, { encoding: 'utf8' });
       expect([child.status, child.stderr]).toEqual([0, '']);
       expect(child.stdout).toContain('200 operations');
@@ -194,6 +204,12 @@ describe('detcd check of odd files', () => {
   it('says what is wrong with a history that began late', () => {
     const { out } = detcdHere('check', file('late.jsonl'));
     expect(out.replace(/\s+/g, ' ')).toContain('A history has to begin with an empty store');
+  });
+
+  it('says how large a file may be', () => {
+    writeFileSync(file('huge'), '');
+    truncateSync(file('huge'), 3 * 2 ** 30);
+    expect(detcdHere('check', file('huge')).err).toContain('expected a file of less than 2 GiB, found more');
   });
 
   it('reads what was packed with gzip', () => {
