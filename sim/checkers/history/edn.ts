@@ -96,8 +96,8 @@ const closing: Readonly<Record<string, string>> = { '[': ']', '(': ')', '{': '}'
 /** A character may be a bracket: `\(`. */
 const word = /\\\S[^\s,()[\]{}";]*|[^\s,()[\]{}";]+/y;
 const tag = /#[\w./:$-]*/y;
-/** White space, commas, comments. */
-const space = /(?:[\s,]|;[^\n]*)+/y;
+/** White space and commas, or a comment. */
+const space = /[\s,]+|;[^\n]*/y;
 const jsonSpace = /[\s,:]+/y;
 
 /**
@@ -159,15 +159,19 @@ class EdnReader {
   }
 
   private skipAll(): string {
-    const skipped = this.match(this.isJson ? jsonSpace : space) ?? '';
-    for (let at = skipped.indexOf('\n'); at >= 0; at = skipped.indexOf('\n', at + 1)) this.line++;
-    if (!this.text.startsWith('#_', this.at)) return this.text[this.at] ?? '';
-    // What follows does not count.
-    this.at += 2;
-    if (++this.depth > nestingMax) this.fail(`at most ${nestingMax} levels`);
-    this.value();
-    this.depth--;
-    return this.skipAll();
+    for (;;) {
+      const skipped = this.match(this.isJson ? jsonSpace : space);
+      if (skipped !== null) {
+        for (let at = skipped.indexOf('\n'); at >= 0; at = skipped.indexOf('\n', at + 1)) this.line++;
+        continue;
+      }
+      if (!this.text.startsWith('#_', this.at)) return this.text[this.at] ?? '';
+      // What follows does not count.
+      this.at += 2;
+      if (++this.depth > nestingMax) this.fail(`at most ${nestingMax} levels`);
+      this.value();
+      this.depth--;
+    }
   }
 
   private match(pattern: RegExp): string | null {

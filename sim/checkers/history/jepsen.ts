@@ -163,9 +163,9 @@ function wordOf(value: Edn | undefined): string | null {
   return value !== null && typeof value === 'object' && 'text' in value ? value.text : null;
 }
 
-/** What Maelstrom spreads is a set that grows. */
+/** What Maelstrom spreads is a set that grows. Some suites have a verb for their last read. */
 function kindOf(verb: string): string {
-  return verb === 'broadcast' ? 'add' : verb;
+  return verb === 'broadcast' ? 'add' : verb === 'final-read' ? 'read' : verb;
 }
 
 /** Reads maps of events, in EDN or in JSON. What the nemesis did is left out. Throws HistoryFormatError. */
@@ -403,6 +403,12 @@ export function registersOf({ operations }: JepsenHistory): KvOperation[] {
       mayHaveVersions,
     );
     if (outcome.status !== 'ok') return { ...operation, input: asked, outcome };
+    const told =
+      isKeyed && name !== null && isVector(outcome.output) ? textOf(outcome.output[0] ?? null) : key;
+    if (told !== key) {
+      const line = Math.floor(endOf(operation));
+      throw new HistoryFormatError(line, `an answer about key ${key}`, excerpt(asWritten(outcome.output)));
+    }
     const output = registerOutput(asked, own(outcome.output), mayHaveVersions);
     return { ...operation, input: asked, outcome: { status: 'ok', output } };
   });

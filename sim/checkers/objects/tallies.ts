@@ -117,10 +117,16 @@ const counterBoundsTally: Tally = {
     'A read lies between what had certainly been added when it began and what may have been when it returned.',
   look: (history) => {
     const done = history.filter(({ outcome }) => outcome.status !== 'fail');
-    return outOfBounds(done, 0).map(({ read, least, most }) => ({
-      text: `{}, and all that was added by then is ${rangeText(least, most)}`,
-      operations: [read],
-    }));
+    const odd = done.filter(
+      (each) => each.input.f === 'read' && !['number', 'undefined'].includes(typeof answerOf(each)),
+    );
+    return [
+      ...odd.map((read) => ({ text: '{}, shows no number', operations: [read] })),
+      ...outOfBounds(done, 0).map(({ read, least, most }) => ({
+        text: `{}, and all that was added by then is ${rangeText(least, most)}`,
+        operations: [read],
+      })),
+    ];
   },
 };
 

@@ -117,6 +117,19 @@ describe('EDN files', () => {
     },
   );
 
+  it('may leave out more than a stack is deep', () => {
+    const call = '{:process 0, :type :invoke, :f :write, :value 1}';
+    expect(judge([call, '#_1 '.repeat(30_000)]).operations).toBe(1);
+  });
+
+  it('must not answer about another key', () => {
+    const event = (type: string, key: number): string =>
+      `{:process 0, :type :${type}, :f :read, :value [${key} nil]}`;
+    expect(() => judge([event('invoke', 1), event('ok', 2)])).toThrow(
+      'line 2: expected an answer about key 1, found',
+    );
+  });
+
   it('keep integers apart that no double holds', () => {
     const lines = (read: string): string[] => [
       '{:process 0, :type :invoke, :f :write, :value 12345678901234567890}',

@@ -135,6 +135,8 @@ describe('a history of', () => {
       '1 done poll [[:poll {7 [[0 1]]}]]',
     ],
     ['counter-bounds', ['0 invoke add 5', '0 fail add 5', '0 done read 0'], '0 done read 5'],
+    ['counter-bounds', ['0 done add 1', '0 done read 1'], '0 done read "1"'],
+    ['set', ['0 done add 1', '0 done final-read #{1}'], '0 done final-read #{}'],
     // A version counts writes, also those without an answer.
     [
       'registers',
