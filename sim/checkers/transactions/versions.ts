@@ -380,7 +380,7 @@ export class Versions {
     for (const read of key.reads) {
       const value = read.value as Value;
       if (value === null) continue;
-      // What nobody wrote here was there before, or came from somebody who was not recorded: it says nothing about the others (Elle, too).
+      // What nobody wrote here was there before, or came from somebody who was not recorded: that alone is not wrong (Elle, too).
       if (!key.writes.has(value)) {
         this.unwritten++;
         continue;
@@ -399,14 +399,13 @@ export class Versions {
     for (const { reader, value, writes, isOutside } of key.reads) {
       const seen = value as Value;
       const write = key.writes.get(seen);
-      if (!isOutside || (seen !== null && (write === undefined || graph.committed[write.writer] === 0)))
-        continue;
+      if (!isOutside || (write !== undefined && graph.committed[write.writer] === 0)) continue;
       if (write !== undefined) graph.add(write.writer, reader, wr, key.name, seen);
       if (write?.isPassing === true) continue;
       listIn(readers, seen).push(reader);
       const own = writes.at(-1);
       if (own === undefined || seen === null) continue;
-      followed.add(reader);
+      if (write !== undefined) followed.add(reader);
       listIn(followers, seen).push(own);
     }
     const installed = [...key.writes.values()].filter(
@@ -428,7 +427,7 @@ export class Versions {
     const { graph } = this;
     const touches = new Map<number, Touch>();
     for (const [value, all] of readers)
-      if (value !== null)
+      if (key.writes.has(value))
         for (const at of all) if (!touches.has(at)) touches.set(at, { first: value, last: value });
     for (const { writer, value } of installed)
       touches.set(writer, { first: touches.get(writer)?.first ?? value, last: value });

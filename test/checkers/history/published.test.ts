@@ -85,6 +85,12 @@ const registers: readonly Example[] = [
   ['lost update', false, '0 ok [:w :x 0]', '1 ok [:r :x 0] [:w :x 1]', '2 ok [:r :x 0] [:w :x 2]'],
   ['G-single', false, '0 ok [:w :x 1]', '1 ok [:r :x 1] [:w :y 1]', '2 ok [:r :y 1] [:r :x nil]'],
   ['G2', false, '0 ok [:r :x nil] [:w :y 1]', '1 ok [:r :y nil] [:w :x 1]'],
+  [
+    'behind a value that nobody wrote',
+    false,
+    '0 ok [:r :y 1] [:w :x 1] [:w :y 2]',
+    '0 ok [:r :x 1] [:r :y 1]',
+  ],
   ['G1c-process', false, '0 ok [:r :x 1]', '0 ok [:w :x 1]'],
 ];
 
