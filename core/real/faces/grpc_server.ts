@@ -73,11 +73,9 @@ export function serviceName(grpcPath: string): string {
 }
 
 /** gRPC's codes as Go names them, by their numbers: `NotFound` is 5. */
-export const codeNames: readonly string[] = [
-  ...['OK', 'Canceled', 'Unknown', 'InvalidArgument', 'DeadlineExceeded', 'NotFound', 'AlreadyExists'],
-  ...['PermissionDenied', 'ResourceExhausted', 'FailedPrecondition', 'Aborted', 'OutOfRange'],
-  ...['Unimplemented', 'Internal', 'Unavailable', 'DataLoss', 'Unauthenticated'],
-];
+export const codeNames: readonly string[] =
+  `OK Canceled Unknown InvalidArgument DeadlineExceeded NotFound AlreadyExists PermissionDenied ResourceExhausted FailedPrecondition Aborted
+  OutOfRange Unimplemented Internal Unavailable DataLoss Unauthenticated`.split(/\s+/);
 
 /** Counts the calls of one method, and their messages. */
 export interface CallFigures {
