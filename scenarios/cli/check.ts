@@ -6,6 +6,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { getHeapStatistics } from 'node:v8';
 import { gzipSync } from 'node:zlib';
 import { packageRoot } from '../../core/real/config/package_root.ts';
 import { printError } from '../../core/real/host/printing.ts';
@@ -221,7 +222,7 @@ function checkFile(path: string, options: JudgeOptions): JudgedFile | RefusedFil
   try {
     const recorded = isFolder(path)
       ? readReports(path)
-      : readOpened(path, (bytes) => parseRecorded(bytes.toString('utf8')));
+      : readOpened(path, (bytes) => parseRecorded(bytes.toString('utf8'), requireRoom));
     return { file: path, recorded, judgement: judgeRecorded(recorded, options) };
   } catch (error) {
     if (error instanceof JudgeError || error instanceof HistoryFormatError)
@@ -231,6 +232,18 @@ function checkFile(path: string, options: JudgeOptions): JudgedFile | RefusedFil
     if (said === null) throw error;
     return { file: path, error: said };
   }
+}
+
+/** Node ends without a word of ours when its heap is full. Judging takes about half as much again as the history. */
+function requireRoom(line: number): void {
+  const { used_heap_size: usedBytes, heap_size_limit: limitBytes } = getHeapStatistics();
+  if (usedBytes < limitBytes * 0.6) return;
+  const expected = `a history that fits into a heap of ${Math.round(limitBytes / 2 ** 20)} MiB`;
+  throw new HistoryFormatError(
+    line,
+    expected,
+    'a longer one: NODE_OPTIONS=--max-old-space-size=MIB gives more',
+  );
 }
 
 function isFolder(path: string): boolean {

@@ -24,6 +24,7 @@ import {
   transactionsOf,
   withBeginnings,
   withFinalReads,
+  type OnProgress,
 } from './history/jepsen.ts';
 import { isJsonLines, parseJsonLines, readJsonLines } from './history/json_lines.ts';
 import type { ObjectOperation, Transaction } from './history/operation.ts';
@@ -100,18 +101,18 @@ export type Recorded =
   | { readonly form: 'JSON lines of a recipe'; readonly recipe: RecipeHistory };
 
 /** Reads a history, telling its form by its first line. Throws HistoryFormatError. */
-export function parseRecorded(recorded: string): Recorded {
+export function parseRecorded(recorded: string, onProgress?: OnProgress): Recorded {
   // Some programs put a mark of the byte order first.
   const text = recorded.replace(/^\uFEFF/, '');
   const [first = ''] = /\S[^\n]*/.exec(text) ?? [];
   if (isRecipeLines(first)) return { form: 'JSON lines of a recipe', recipe: parseRecipeLines(text) };
   if (isJsonLines(first)) return recordedLines(text);
-  if (isJepsenLog(first)) return { form: "Jepsen's log", jepsen: readJepsenLog(text) };
+  if (isJepsenLog(first)) return { form: "Jepsen's log", jepsen: readJepsenLog(text, onProgress) };
   const maps = mapsIn(text);
-  if (maps === 'EDN') return { form: "Jepsen's EDN", jepsen: readJepsenMaps(text, false) };
+  if (maps === 'EDN') return { form: "Jepsen's EDN", jepsen: readJepsenMaps(text, false, onProgress) };
   // Others write JSON, too; an event of Jepsen's says what became of it.
   if (maps === 'JSON' && /"type"\s*:\s*"(?:invoke|ok|fail|info)"/.test(text.slice(0, 10_000)))
-    return { form: "Jepsen's JSON", jepsen: readJepsenMaps(text, true) };
+    return { form: "Jepsen's JSON", jepsen: readJepsenMaps(text, true, onProgress) };
   const forms = "detcd's JSON lines, or a Jepsen log, EDN maps or JSON";
   throw new HistoryFormatError(1, forms, otherFile(first));
 }

@@ -212,6 +212,17 @@ describe('detcd check of odd files', () => {
     expect(detcdHere('check', file('huge')).err).toContain('expected a file of less than 2 GiB, found more');
   });
 
+  it('says where a history outgrows the heap', () => {
+    const pair = '0\t:invoke\t:write\t1\n0\t:ok\t:write\t1\n';
+    writeFileSync(file('long.txt'), pair.repeat(300_000));
+    const words = ['--max-old-space-size=100', bin, 'check', file('long.txt')];
+    const { status, stderr } = spawnSync(process.execPath, words, { encoding: 'utf8' });
+    expect(stderr).toMatch(
+      /^\S+long.txt: line \d+: expected a history that fits into a heap of \d+ MiB.*\n$/,
+    );
+    expect(status).toBe(2);
+  });
+
   it('reads what was packed with gzip', () => {
     expect(detcdHere('check', file('packed.jsonl.gz')).code).toBe(0);
   });

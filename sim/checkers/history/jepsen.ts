@@ -49,14 +49,25 @@ export interface JepsenHistory {
 
 const types = ['invoke', 'ok', 'fail', 'info'];
 
+/** Told now and then how far a long history has been read. What it throws ends the reading. */
+export type OnProgress = (line: number) => void;
+const eventsPerProgress = 4096;
+
 /** Joins calls and answers, whatever form they were written in. */
 class Events {
   private readonly pairing = new LogPairing<Asked, Edn>();
   private readonly anonymous: { readonly kind: string; readonly process: number }[] = [];
   private processes = 0;
   private hasCalls = false;
+  private count = 0;
+  private readonly onProgress: OnProgress | undefined;
+
+  constructor(onProgress: OnProgress | undefined) {
+    this.onProgress = onProgress;
+  }
 
   add(line: number, process: number | null, type: string, asked: Asked, reason: string): void {
+    if (++this.count % eventsPerProgress === 0) this.onProgress?.(line);
     const { kind, value } = asked;
     const isCall = type === 'invoke';
     if (isCall) this.hasCalls = true;
@@ -125,8 +136,8 @@ export function isJepsenLog(line: string): boolean {
 }
 
 /** Reads the log of a test, one event per line. What others logged is passed over. Throws HistoryFormatError. */
-export function readJepsenLog(text: string): JepsenHistory {
-  const events = new Events();
+export function readJepsenLog(text: string, onProgress?: OnProgress): JepsenHistory {
+  const events = new Events(onProgress);
   let isOthers = false;
   text.split('\n').forEach((content, index) => {
     if (content.trim() === '') return;
@@ -169,8 +180,8 @@ function kindOf(verb: string): string {
 }
 
 /** Reads maps of events, in EDN or in JSON. What the nemesis did is left out. Throws HistoryFormatError. */
-export function readJepsenMaps(text: string, isJson: boolean): JepsenHistory {
-  const events = new Events();
+export function readJepsenMaps(text: string, isJson: boolean, onProgress?: OnProgress): JepsenHistory {
+  const events = new Events(onProgress);
   const indexes = new Set<Edn>();
   let isRepeated = false;
   const read = (found: Edn, line: number): void => {
