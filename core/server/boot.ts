@@ -67,13 +67,16 @@ export interface Booted {
   readonly broken: readonly SnapError[];
 }
 
+/** A start needs neither time nor others. */
+type BootPorts = Pick<EtcdPorts, 'disk' | 'random' | 'log'>;
+
 /** The parts of the snapshot directory. */
 type SnapParts = Pick<Booted, 'publisher' | 'snapshotter' | 'snapDbs'>;
 
 /** Starts from what the disk holds, else as a new member. Throws WalError, SnapError, BackendError and DiskError. */
 export function bootMember(
   config: MemberConfig,
-  ports: EtcdPorts,
+  ports: BootPorts,
   tokens: Tokens,
   consistentIndex: ConsistentIndex,
 ): Booted {
@@ -96,7 +99,7 @@ export function bootMember(
 
 function firstStart(
   config: MemberConfig,
-  ports: EtcdPorts,
+  ports: BootPorts,
   tokens: Tokens,
   parts: SnapParts,
   consistentIndex: ConsistentIndex,
@@ -121,7 +124,7 @@ function firstStart(
 
 function restart(
   config: MemberConfig,
-  ports: EtcdPorts,
+  ports: BootPorts,
   tokens: Tokens,
   parts: SnapParts,
   consistentIndex: ConsistentIndex,
@@ -224,11 +227,11 @@ function refuseOrphan(consistentIndex: ConsistentIndex): void {
 }
 
 /** A member that never counted: one of the first, or one that was added to a cluster and knows nobody yet. */
-function newMember(config: MemberConfig, ports: EtcdPorts, storage: MemoryStorage): RawNode {
+function newMember(config: MemberConfig, ports: BootPorts, storage: MemoryStorage): RawNode {
   return config.joins ? newNode(config, ports, storage) : bootstrapped(config, ports, storage);
 }
 
-function bootstrapped(config: MemberConfig, ports: EtcdPorts, storage: MemoryStorage): RawNode {
+function bootstrapped(config: MemberConfig, ports: BootPorts, storage: MemoryStorage): RawNode {
   const node = newNode(config, ports, storage);
   const members = [...config.initialMembers].sort((a, b) => a.id - b.id);
   node.bootstrap(
@@ -240,7 +243,7 @@ function bootstrapped(config: MemberConfig, ports: EtcdPorts, storage: MemorySto
   return node;
 }
 
-function newNode(config: MemberConfig, ports: EtcdPorts, storage: MemoryStorage): RawNode {
+function newNode(config: MemberConfig, ports: BootPorts, storage: MemoryStorage): RawNode {
   const { bugs } = config;
   const checkQuorum = !bugs.has('lease-without-check-quorum');
   return new RawNode({

@@ -335,6 +335,7 @@ export class CallRecorder implements ClientObserver {
     const record = this.watches.get(id);
     if (record === undefined) return;
     this.world.facts.watchesResumed++;
+    this.world.invariants.conduct.onResumed(this.endpoint, record.id, revision, nextRevisionOf(record));
     this.traceWatch(record, revision, 0, { kind: 'resumed' });
   }
 
@@ -390,6 +391,16 @@ function returnText(outcome: Outcome, isText: boolean, isByHand: boolean): strin
     default:
       return '{}';
   }
+}
+
+/** The first revision that a watch asked for and has not heard of. */
+function nextRevisionOf({ request, responses }: RecordedWatch): number {
+  let next = request.start_revision ?? 0;
+  for (const { response } of responses) {
+    const heard = response.events?.at(-1)?.kv.mod_revision ?? response.header.revision;
+    if (!response.created || next === 0) next = Math.max(next, heard + 1);
+  }
+  return next;
 }
 
 /** The same text for all watchers that got the same. */

@@ -5,7 +5,8 @@
  *     n1                                            answers heartbeat 6           voted for another leader before the read came
  *
  * Likewise: a member stands for election before it has applied a change of the voters; votes while its leader is alive; renews leases long after
- * somebody else was elected; is done with a compaction before all is removed. A client counts on its lease for longer than it surely lasts.
+ * somebody else was elected; is done with a compaction before all is removed; builds on a log or a snapshot that a power loss could take. A client
+ * counts on its lease for longer than it surely lasts, or resumes a watch at the wrong place.
  * What must happen in time is in liveness.ts.
  */
 import { type ByteString, emptyByteString } from '../../core/base/bytes.ts';
@@ -32,6 +33,16 @@ export const conductGuarantees = {
     guarantee:
       'A member applies an entry only when its own disk holds it, and goes on with a torn log only when the torn end is cut off (etcd: issue 14370, wal.Repair).',
   },
+  syncedStart: {
+    name: 'a start syncs what it finds',
+    guarantee:
+      'A member that starts on a log applies, acknowledges and votes only after a sync of it: a killed process leaves bytes that only the page cache has (Raft thesis 3.8).',
+  },
+  bootableDisk: {
+    name: 'what is called durable can be started from',
+    guarantee:
+      'When a member counts a snapshot as durable, or has stopped cleanly, a power loss would leave a disk from which it starts with that snapshot and all it has applied (Raft thesis 5.1).',
+  },
   leaderStays: {
     name: 'a healthy leader stays',
     guarantee:
@@ -45,12 +56,17 @@ export const conductGuarantees = {
   leadersRenew: {
     name: 'leases are renewed by who leads',
     guarantee:
-      'A leader that was deposed renews no lease once the next one may have let it run out (etcd: Lease API).',
+      'A leader that was deposed renews no lease once the next one may have let it run out, and one that stood still asks a quorum first (etcd: Lease API, issue 15247).',
   },
   claimedLeases: {
     name: 'clients claim no lease too long',
     guarantee:
       'A client counts on its lease from when it asked for the renewal, not from when it heard of it.',
+  },
+  resumedWatches: {
+    name: 'watches go on where they were',
+    guarantee:
+      'On a new stream a client asks for the revision after the last that its watch heard of, and never for one before its start (etcd: Watch API, resumable).',
   },
   compactionRemoves: {
     name: 'compactions remove what they should',
@@ -61,6 +77,11 @@ export const conductGuarantees = {
     name: 'nobody stands still without a reason',
     guarantee:
       'As long as nothing stands in the way: a quorum has a leader, a leader without one steps down, transfers end, members apply, compact and catch up.',
+  },
+  housekeeping: {
+    name: 'members keep house',
+    guarantee:
+      'A member that is well commits its backend, takes snapshots and removes old files within the times and counts that it was given (etcd: --backend-batch-interval, --snapshot-count, --max-wals, --max-snapshots).',
   },
 } as const satisfies Record<string, Guarantee>;
 
@@ -83,6 +104,15 @@ interface Confirmations {
   readonly asked: { readonly read: string; readonly before: ByteString }[];
   /** By member: the newest number that it has answered. */
   readonly answered: Map<number, ByteString>;
+  /** When it last went on after a standstill: the newest number before, and who voted. */
+  standstill: { readonly before: ByteString; readonly voters: Voters } | null;
+}
+
+/** Where a member's log begins and ends, and how far its backend is, when it has read its disk. */
+export interface Start {
+  readonly snapshotIndex: number;
+  readonly lastIndex: number;
+  readonly consistentIndex: number;
 }
 
 export class Conduct {
@@ -163,6 +193,30 @@ export class Conduct {
       );
   }
 
+  /** A member that started on a log does something that rests on it. */
+  onRelied(member: number, does: string, isSynced: boolean): void {
+    this.looked.syncedStart++;
+    if (isSynced) return;
+    const sentence = `${this.nameOf(member)} ${does} before it has synced the log that it found at its start`;
+    this.tell('syncedStart', sentence, [member]);
+  }
+
+  /** `found`: what a start finds on a copy of its disk after a power loss, or why there is none. */
+  onRehearsed(member: number, did: string, owed: Start, found: Start | string): void {
+    this.looked.bootableDisk++;
+    const tell = (what: string): void => {
+      const sentence = `${this.nameOf(member)} ${did}, but after a power loss ${what}`;
+      this.tell('bootableDisk', sentence, [member]);
+    };
+    if (typeof found === 'string') tell(`it could not start: ${found}`);
+    else if (found.snapshotIndex < owed.snapshotIndex)
+      tell(`it would start from entry ${found.snapshotIndex}, not ${owed.snapshotIndex}`);
+    else if (found.lastIndex < owed.lastIndex)
+      tell(`its log would end at entry ${found.lastIndex}, and it has applied ${owed.lastIndex}`);
+    else if (found.consistentIndex < owed.consistentIndex)
+      tell(`its backend would hold entry ${found.consistentIndex}, not ${owed.consistentIndex}`);
+  }
+
   /** A member voted, and not because its leader hands over. `heardNs`: how long ago its leader said something to it; Infinity: it knew none. */
   onVote(member: number, term: number, candidate: number, heardNs: number): void {
     this.looked.leaderStays++;
@@ -187,6 +241,31 @@ export class Conduct {
     this.tell('leadersRenew', sentence, [member]);
   }
 
+  /** A leader goes on after it stood still for an election timeout or longer. */
+  onStandstill(leader: number, term: number, voters: Voters): void {
+    const confirmations = this.confirmationsOf(leader, term);
+    confirmations.standstill = { before: confirmations.newest, voters };
+  }
+
+  /** It renewed a lease as soon as it was asked. Answers that waited for it while it stood still prove nothing. */
+  onRenewedAtOnce(leader: number, term: number, voters: Voters): void {
+    const { standstill, answered } = this.confirmationsOf(leader, term);
+    // After a change of the members it is not known whose answers it needed.
+    if (standstill?.voters !== voters) return;
+    const silent = unheard(leader, voters, answered, standstill.before);
+    if (silent.length === 0) return;
+    const sentence = `${this.nameOf(leader)} renewed a lease after it stood still, and has not heard from ${silent.map((each) => this.nameOf(each)).join(', ')} since`;
+    this.tell('leadersRenew', sentence, [leader]);
+  }
+
+  /** A client asks a new stream for a watch's events from `revision` on. */
+  onResumed(client: number, watch: number, revision: number, nextRevision: number): void {
+    this.looked.resumedWatches++;
+    if (revision === nextRevision) return;
+    const sentence = `${this.nameOf(client)} resumes watch ${watch} at revision ${revision}, and what it needs next is ${nextRevision}`;
+    this.tell('resumedWatches', sentence, []);
+  }
+
   /** `untilNs`: how long a client counts on its lease; `renewedUntilNs`: how long it surely lasts. */
   onClaim(client: number, lease: bigint, untilNs: number, renewedUntilNs: number): void {
     this.looked.claimedLeases++;
@@ -208,7 +287,7 @@ export class Conduct {
   private confirmationsOf(leader: number, term: number): Confirmations {
     let known = this.confirmations.get(leader);
     if (known === undefined || known.term !== term) {
-      known = { term, newest: emptyByteString, asked: [], answered: new Map() };
+      known = { term, newest: emptyByteString, asked: [], answered: new Map(), standstill: null };
       this.confirmations.set(leader, known);
     }
     return known;
@@ -236,17 +315,28 @@ export class Conduct {
     const at = asked.findIndex(({ read }) => read === `${to} ${context}`);
     const [confirmed] = at < 0 ? [] : asked.splice(at, 1);
     if (confirmed === undefined) return;
-    const { before } = confirmed;
     this.looked.confirmedReads++;
-    const silent = (list: readonly number[]): number[] =>
-      list.filter((voter) => voter !== leader && (answered.get(voter) ?? emptyByteString) <= before);
-    const lists = [voters.voters, voters.outgoing].filter(({ length }) => length > 0);
-    const missing = lists.find((list) => silent(list).length * 2 >= list.length);
-    if (missing === undefined) return;
-    const names = silent(missing).map((each) => this.nameOf(each));
+    const names = unheard(leader, voters, answered, confirmed.before).map((each) => this.nameOf(each));
+    if (names.length === 0) return;
     const sentence = `${this.nameOf(leader)} confirms a read of ${this.nameOf(to)}, and since it came nothing was heard from ${names.join(', ')}`;
     this.tell('confirmedReads', sentence, [leader]);
   }
+}
+
+/** Nobody if a quorum has answered a heartbeat newer than `before`; else the voters that have not. */
+function unheard(
+  leader: number,
+  { voters, outgoing }: Voters,
+  answered: Confirmations['answered'],
+  before: ByteString,
+): readonly number[] {
+  for (const list of [voters, outgoing]) {
+    const silent = list.filter(
+      (voter) => voter !== leader && (answered.get(voter) ?? emptyByteString) <= before,
+    );
+    if (list.length > 0 && silent.length * 2 >= list.length) return silent;
+  }
+  return [];
 }
 
 /** Stored changes up to a revision that no read from it on can find: all but the newest of each key, and that one, too, if it is an older delete. */

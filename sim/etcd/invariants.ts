@@ -20,6 +20,7 @@ import {
   watchControlSlots,
 } from '../../core/limits.ts';
 import type { Guarantee } from '../checkers/linearizability/report.ts';
+import { answerGuarantees, Answers } from './answers.ts';
 import { Conduct, conductGuarantees } from './conduct.ts';
 import {
   Ballots,
@@ -87,6 +88,7 @@ export const invariantGuarantees = {
   ...upkeepGuarantees,
   ...standingGuarantees,
   ...conductGuarantees,
+  ...answerGuarantees,
   noPanic: {
     name: 'no member panics',
     guarantee: 'No member ever finds itself in a state that its own assertions rule out (etcd: no panic).',
@@ -95,11 +97,16 @@ export const invariantGuarantees = {
 
 export type InvariantName = keyof typeof invariantGuarantees;
 
+/** What these find is no loss by itself: it says why one came, or may come. */
+export const reasonInvariants: ReadonlySet<InvariantName> = new Set(
+  Object.keys({ ...conductGuarantees, ...answerGuarantees }) as InvariantName[],
+);
+
 /** When one of these breaks nothing is lost yet: a run goes on to its end, so that it can be seen what comes of it. */
 export const latentInvariants: ReadonlySet<InvariantName> = new Set([
   'quorumDurable',
   'boundedQueues',
-  ...(Object.keys(conductGuarantees) as (keyof typeof conductGuarantees)[]),
+  ...reasonInvariants,
 ]);
 
 export interface InvariantViolation {
@@ -160,6 +167,8 @@ export class Invariants {
   readonly standing: Standing;
   /** What must not happen too early. */
   readonly conduct: Conduct;
+  /** What no history can judge. */
+  readonly answers: Answers;
 
   private readonly leaderOfTerm = new Map<number, number>();
   private readonly entriesByIndex: Map<number, EntryFact>[] = [];
@@ -185,6 +194,7 @@ export class Invariants {
     this.upkeep = new Upkeep(members, nameOf, tell, this.looked);
     this.standing = new Standing(nameOf, tell, this.looked);
     this.conduct = new Conduct(nameOf, tell, this.looked);
+    this.answers = new Answers(nameOf, tell, this.looked);
     this.promises = Array.from({ length: members + 1 }, () => ({
       term: 0,
       vote: 0,
@@ -379,9 +389,16 @@ export class Invariants {
 
   /**
    * What a member's backend holds after a start: the effects of all entries up to `consistentIndex`, with their digest. Its log
-   * ends at `lastIndex`. Replaying the log from there is judged entry by entry, by `onApply`.
+   * ends at `lastIndex`. Replaying the log from there is judged entry by entry, by `onApply`. `isDurable`: it was read from the platter;
+   * what only the page cache had, a power loss may still take.
    */
-  onRecoveredState(member: number, consistentIndex: number, lastIndex: number, digest: number): void {
+  onRecoveredState(
+    member: number,
+    consistentIndex: number,
+    lastIndex: number,
+    digest: number,
+    isDurable = true,
+  ): void {
     this.looked.durablePromise++;
     this.looked.stateMachineSafety++;
     const promise = this.promises[member] as Promises;
@@ -395,7 +412,7 @@ export class Invariants {
     if (lastIndex > 0 && consistentIndex < promise.consistentIndex) {
       tell(`held entry ${promise.consistentIndex} after an earlier start, and now only ${consistentIndex}`);
     }
-    promise.consistentIndex = consistentIndex;
+    if (isDurable || consistentIndex < promise.consistentIndex) promise.consistentIndex = consistentIndex;
     const known = this.appliedDigests[consistentIndex];
     if (known === undefined || known === digest) return;
     this.violate(

@@ -8,9 +8,15 @@
  * does, or as soon as there is progress:
  *
  *     0 s  n2 is behind n1     1 s  n2's disk stands still     3 s  it goes on     13 s  n2 is where it was: broken (10 s)
+ *
+ * Chores are duties that concern a member alone, and that no client misses before a disk is full or a start takes an hour.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import { MessageType } from '../../core/raft/message.ts';
+import { snapDirectory, walDirectory } from '../../core/server/boot.ts';
+import type { MemberConfig } from '../../core/server/config.ts';
+import { parseSnapName } from '../../core/storage/snap/snapshotter.ts';
+import { parseSegmentName } from '../../core/storage/wal/record.ts';
 import { argument, Kind } from '../trace/kinds.ts';
 import { defaultDiskLatency, faultSettings } from '../world/disk/faults.ts';
 import type { Cluster } from './cluster.ts';
@@ -285,9 +291,11 @@ export class Duties {
   nextNs = lookEveryNs;
   private readonly cluster: Cluster;
   private sinceNs = new Map<string, number>();
+  private readonly chores: Chores;
 
   constructor(cluster: Cluster) {
     this.cluster = cluster;
+    this.chores = new Chores(cluster);
   }
 
   look(nowNs: number): void {
@@ -295,6 +303,7 @@ export class Duties {
     const { invariants } = this.cluster.world;
     invariants.looked.duties++;
     const trouble = new Trouble(this.cluster);
+    if (nowNs >= this.chores.nextNs) this.chores.look(nowNs, trouble.well);
     const before = this.sinceNs;
     this.sinceNs = new Map();
     for (const { withinMs, owed } of duties) {
@@ -304,6 +313,94 @@ export class Duties {
         if (nowNs - since < withinMs * nsPerMs) continue;
         this.sinceNs.set(words, Infinity);
         invariants.violate('duties', `for ${withinMs / 1000} s ${words}`, []);
+      }
+    }
+  }
+}
+
+/** What a member does unasked. */
+interface Chore {
+  /** How long it may wait by its own settings. */
+  readonly waitsMs: (config: MemberConfig) => number;
+  /** What is undone, in words that change with any progress; null: nothing. `hasApplied`: since the last look. */
+  readonly undone: (process: MemberProcess, hasApplied: boolean) => string | null;
+}
+
+const choresEveryNs = 1000 * nsPerMs;
+/** For the work itself, and for what stood in the way between two looks. */
+const choreGraceMs = 4000;
+
+const chores: readonly Chore[] = [
+  {
+    waitsMs: (config) => config.batchIntervalMs,
+    undone: ({ member, syncsDone }) =>
+      (member?.state?.backend.pendingOperations ?? 0) === 0
+        ? null
+        : `keeps changes from its backend's file, which has had ${syncsDone.backend} syncs`,
+  },
+  {
+    waitsMs: () => 0,
+    // It is after an entry that a member asks whether one is due.
+    undone: ({ member, snapshotIndex, config }, hasApplied) =>
+      hasApplied && (member?.appliedIndex ?? 0) - snapshotIndex > config.snapshotCount
+        ? `is more than ${config.snapshotCount} entries past its snapshot at entry ${snapshotIndex}`
+        : null,
+  },
+  {
+    waitsMs: (config) => config.purgeIntervalMs,
+    undone({ disk, snapshotIndex, config }) {
+      const files =
+        snapshotIndex === 0 ? [] : disk.list(walDirectory).filter((name) => name.endsWith('.wal'));
+      // A file is of no use when the next one, too, begins before the snapshot.
+      const isOld = (name: string): boolean =>
+        (parseSegmentName(name)?.firstIndex ?? Infinity) < snapshotIndex;
+      const isSpare = files.length > Math.max(1, config.walFilesKept) && files.slice(0, 2).every(isOld);
+      return isSpare ? `keeps the log file ${files[0]}, which nothing needs` : null;
+    },
+  },
+  {
+    waitsMs: (config) => config.purgeIntervalMs,
+    undone({ disk, snapshotIndex, config }) {
+      const files = disk.list(snapDirectory).filter((name) => name.endsWith('.snap'));
+      const isOld = (parseSnapName(files[0] ?? '')?.index ?? Infinity) < snapshotIndex;
+      const isSpare = files.length > config.snapshotFilesKept && isOld;
+      return isSpare ? `keeps the snapshot ${files[0]}, which nothing needs` : null;
+    },
+  },
+];
+
+class Chores {
+  nextNs = choresEveryNs;
+  private readonly cluster: Cluster;
+  private sinceNs = new Map<string, number>();
+  private readonly appliedIndexes: number[] = [];
+
+  constructor(cluster: Cluster) {
+    this.cluster = cluster;
+  }
+
+  look(nowNs: number, well: readonly MemberProcess[]): void {
+    this.nextNs = nowNs + choresEveryNs;
+    const { invariants } = this.cluster.world;
+    const before = this.sinceNs;
+    this.sinceNs = new Map();
+    for (const process of well) {
+      const { number, member, incarnation, disk, config } = process;
+      // A disk that is fast again may still be at a sync of its slow days; one that did wrong may hold any files.
+      if (member === null || disk.busyUntilNs > nowNs + lookEveryNs || disk.faultsHit > 0) continue;
+      invariants.looked.housekeeping++;
+      const hasApplied = member.appliedIndex !== this.appliedIndexes[number];
+      this.appliedIndexes[number] = member.appliedIndex;
+      for (const { waitsMs, undone } of chores) {
+        const words = undone(process, hasApplied);
+        if (words === null) continue;
+        const key = `${number} ${incarnation} ${words}`;
+        const since = before.get(key) ?? nowNs;
+        const withinMs = waitsMs(config) + choreGraceMs;
+        const isLate = nowNs - since >= withinMs * nsPerMs;
+        this.sinceNs.set(key, isLate ? Infinity : since);
+        if (isLate)
+          invariants.violate('housekeeping', `for ${withinMs / 1000} s n${number} ${words}`, [number]);
       }
     }
   }

@@ -1,10 +1,19 @@
 /**
  * What one member does, as seen from outside: the core tells of each step (`MemberObserver`), and after every input its state is compared with what
  * was seen before. Changes go into the trace, and everything to the invariants.
+ *
+ * Now and then, when a snapshot has just become durable or the member has stopped cleanly, a power loss is rehearsed: it starts on a copy of
+ * its disk, and nobody notices.
  */
+import { AssertionError } from '../../core/base/assert.ts';
 import { crc32c } from '../../core/base/bytes.ts';
+import type { BugSwitches } from '../../core/bugs.ts';
+import { noFailpoint } from '../../core/ports.ts';
 import { type Entry, EntryType, SharedByEntry } from '../../core/raft/entry.ts';
 import type { Configuration } from '../../core/raft/membership.ts';
+import { isOfTheDisk } from '../../core/server/apply.ts';
+import { bootMember } from '../../core/server/boot.ts';
+import type { MemberConfig } from '../../core/server/config.ts';
 import type { Member } from '../../core/server/member.ts';
 import {
   emptyGauges,
@@ -12,8 +21,12 @@ import {
   type MemberObserver,
   type RecoveryFacts,
 } from '../../core/server/observer.ts';
+import { type EtcdPorts, Tokens } from '../../core/server/ports.ts';
+import { ConsistentIndex } from '../../core/storage/backend/backend.ts';
 import { Kind, type RoleName, roleNames } from '../trace/kinds.ts';
-import { unreadableIn } from './conduct.ts';
+import type { VirtualDisk } from '../world/disk/disk.ts';
+import { diskAfterCrash } from '../world/disk/image.ts';
+import { type Start, unreadableIn } from './conduct.ts';
 import { inSnapshot } from './invariants.ts';
 import type { KnownMember } from './quorums.ts';
 import type { World } from './world.ts';
@@ -23,17 +36,25 @@ const { append: kindAppend, apply: kindApply, commit: kindCommit, role: kindRole
 /** Every member appends and applies it. */
 const entryHashes = new SharedByEntry(({ type, data }) => crc32c(type, data));
 
+/** Which of a run's moments of each kind. */
+const rehearsedMoments = [1, 2, 5, 12];
+
+/** How many syncs a machine's disk has ended, well or not. */
+export interface SyncsDone {
+  log: number;
+  /** Of files that the log is about to go on in. */
+  newLogFiles: number;
+  backend: number;
+}
+
 /** The process that is watched. */
 export interface WatchedProcess {
   readonly number: number;
   readonly member: Member | null;
-  /** Its page cache shows what the platter does not hold, or the disk has lied since the last power loss. */
-  readonly disk: {
-    readonly hidesLoss: boolean;
-    readonly hasLied: boolean;
-    readonly faultsHit: number;
-    hasUnsynced(): boolean;
-  };
+  readonly config: MemberConfig;
+  readonly startedWith: BugSwitches;
+  readonly disk: VirtualDisk;
+  readonly syncsDone: Readonly<SyncsDone>;
   /** Trace row of the input that is handled now. */
   readonly cause: number;
   readonly clock: { readonly isTrue: boolean };
@@ -55,6 +76,8 @@ interface Seen {
 }
 
 export class Observation implements MemberObserver {
+  /** The newest snapshot that it counts as durable. */
+  snapshotIndex = 0;
   private readonly world: World;
   private readonly process: WatchedProcess;
   private readonly seen: Seen = { role: 'follower', term: 0, leader: 0, vote: 0, commitIndex: 0 };
@@ -67,6 +90,12 @@ export class Observation implements MemberObserver {
   /** At its start the page cache held what the platter did not. */
   private readonly beganUnsynced: boolean;
   private readonly logBytesAtStart: number;
+  /** It started on a log, and has not been seen to rest on it after a sync. */
+  private hasFoundLog = false;
+  private readonly logSyncsAtStart: number;
+  private logFilesAtApply: number;
+  /** What became of a snapshot in the input that is handled now. */
+  private snapshotMoment: 'has saved a snapshot' | 'has installed a snapshot' | null = null;
   private knowsCompactions = false;
   private compactRevision = -1;
   private alarms = 0;
@@ -77,6 +106,16 @@ export class Observation implements MemberObserver {
     this.process = process;
     this.beganUnsynced = process.disk.hasUnsynced();
     this.logBytesAtStart = process.logBytes;
+    this.logSyncsAtStart = process.syncsDone.log;
+    this.logFilesAtApply = process.syncsDone.newLogFiles;
+  }
+
+  /** It does something that rests on its log. Whether the power was lost before its start it can't know, so that excuses nothing. */
+  relies(does: string): void {
+    if (!this.hasFoundLog) return;
+    this.hasFoundLog = false;
+    const { number, syncsDone } = this.process;
+    this.world.invariants.conduct.onRelied(number, does, syncsDone.log > this.logSyncsAtStart);
   }
 
   onAppend(entries: readonly Entry[], previousTerm: number): void {
@@ -111,6 +150,8 @@ export class Observation implements MemberObserver {
         entry.index,
         world.invariants.logs.holds(process.number, entry.index, entry.term),
       );
+    this.relies('applies an entry');
+    this.logFilesAtApply = process.syncsDone.newLogFiles;
     process.appliedRevision = revision;
     if (entry.type !== EntryType.normal) world.invariants.conduct.changes.add(entry.index);
     const alarms = process.member?.state?.alarms.count ?? 0;
@@ -128,6 +169,8 @@ export class Observation implements MemberObserver {
   onSnapshotSaved(index: number, term: number): void {
     const { world, process } = this;
     world.facts.snapshotsSaved++;
+    this.snapshotIndex = index;
+    this.snapshotMoment = 'has saved a snapshot';
     world.trace.add(Kind.snapshotSaved, process.number, process.cause, index, term);
     world.onMoment('snapshotSaved', process.number);
   }
@@ -135,6 +178,8 @@ export class Observation implements MemberObserver {
   onSnapshotInstalled(index: number, term: number, revision: number, digest: number): void {
     const { world, process } = this;
     world.facts.snapshotsInstalled++;
+    this.snapshotIndex = index;
+    this.snapshotMoment = 'has installed a snapshot';
     this.appendedIndex = index;
     process.appliedRevision = revision;
     world.invariants.onInstalled(process.number, index, digest);
@@ -162,6 +207,8 @@ export class Observation implements MemberObserver {
       return index < firstIndex ? inSnapshot : (entries[index - firstIndex]?.term ?? -1);
     });
     this.appendedIndex = firstIndex + entries.length - 1;
+    this.snapshotIndex = facts.snapshotIndex;
+    this.hasFoundLog = this.appendedIndex > 0;
     const { number, member } = process;
     let before = facts.snapshotTerm;
     for (const entry of entries) {
@@ -173,6 +220,7 @@ export class Observation implements MemberObserver {
       facts.consistentIndex,
       this.appendedIndex,
       member?.stateDigest ?? 0,
+      !this.beganUnsynced,
     );
     const { hidesLoss, hasLied } = process.disk;
     const isWhole = !hidesLoss && !hasLied && !this.beganUnsynced;
@@ -201,6 +249,14 @@ export class Observation implements MemberObserver {
     // Who was removed stops by itself.
     if (world.roster.members.includes(number))
       world.invariants.standing.onStopped(number, reason, disk.faultsHit);
+  }
+
+  /** It has ended as it was asked to. */
+  onStopped(member: Member): void {
+    const { world, process } = this;
+    world.trace.add(Kind.stopped, process.number, process.cause);
+    world.facts.gracefulStops++;
+    this.rehearse(member, 'has stopped cleanly');
   }
 
   onPanic(text: string): void {
@@ -240,9 +296,29 @@ export class Observation implements MemberObserver {
       if (isLeading) this.quorum(before, commitIndex, commitTerm);
       world.trace.add(kindCommit, process.number, process.cause, commitIndex, commitTerm);
     }
+    if (this.snapshotMoment !== null) this.rehearse(member, this.snapshotMoment);
     if (this.acknowledgedIndex === 0) return;
     this.quorum(before, this.acknowledgedIndex, this.acknowledgedTerm);
     this.acknowledgedIndex = 0;
+  }
+
+  /** A start reads all files, so it is rehearsed at ever fewer moments of a kind: the rarer a kind, the more of it is seen. */
+  private rehearse({ appliedIndex, failed, stopped, state }: Member, did: string): void {
+    const { world, process, snapshotIndex } = this;
+    const isInNewFile = process.syncsDone.newLogFiles > this.logFilesAtApply;
+    const kind = `${did}${isInNewFile ? ' with a new log file' : ''}`;
+    this.snapshotMoment = null;
+    if (failed || state === null || process.disk.faultsHit > 0) return;
+    const count = (world.durableMoments.get(kind) ?? 0) + 1;
+    world.durableMoments.set(kind, count);
+    if (!rehearsedMoments.includes(count)) return;
+    const random = world.random.fork(`rehearsal/${kind}/${count}`);
+    const disk = diskAfterCrash(process.disk, count % 2 === 1 ? 'drop' : 'tear', random);
+    const config = { ...process.config, bugs: process.startedWith };
+    const found = startOn({ disk, random, log: { enabled: () => false, line() {} } }, config);
+    const consistentIndex = stopped ? state.consistentIndex.position.index : snapshotIndex;
+    const owed = { snapshotIndex, lastIndex: appliedIndex, consistentIndex };
+    world.invariants.conduct.onRehearsed(process.number, did, owed, found);
   }
 
   /** What counts as committed now: the configuration may have changed in the same input. */
@@ -315,5 +391,23 @@ export class Observation implements MemberObserver {
     seen.role = role;
     seen.term = term;
     seen.leader = leader;
+  }
+}
+
+/** What a member finds that starts on this disk, or why it can't. */
+function startOn(ports: Pick<EtcdPorts, 'disk' | 'random' | 'log'>, config: MemberConfig): Start | string {
+  const plain = { ...config, failpoint: noFailpoint, forceNewCluster: false };
+  try {
+    const backend = new ConsistentIndex();
+    const { snapshot, entries } = bootMember(plain, ports, new Tokens(), backend);
+    const snapshotIndex = snapshot?.metadata.index ?? 0;
+    return {
+      snapshotIndex,
+      lastIndex: snapshotIndex + entries.length,
+      consistentIndex: backend.position.index,
+    };
+  } catch (error) {
+    if (!isOfTheDisk(error) && !(error instanceof AssertionError)) throw error;
+    return error.message;
   }
 }

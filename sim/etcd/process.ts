@@ -8,12 +8,14 @@
  * Each start and each end counts `incarnation` up, so that a timer or an answer of an earlier life reaches nobody.
  * The machine outlives its processes: the disk keeps what it was given, and the clock goes on, right or wrong.
  */
+import { errors } from '../../core/api/errors.ts';
 import type { ClientResponse } from '../../core/api/rpcs.ts';
 import type { WatchResponse } from '../../core/api/watch.ts';
 import { AssertionError } from '../../core/base/assert.ts';
 import { type ByteString, crc32c, fromText, toBytes } from '../../core/base/bytes.ts';
 import { type NodeId, nodeId, NodeIdTable, type RequestId, requestId } from '../../core/base/ids.ts';
 import { type BugId, type BugSwitches, isBugId } from '../../core/bugs.ts';
+import { nsPerMs } from '../../core/limits.ts';
 import {
   type DiskErrorCode,
   FailpointCrash,
@@ -23,19 +25,20 @@ import {
   type Token,
 } from '../../core/ports.ts';
 import { type Message, messageIndex, messageReject, MessageType } from '../../core/raft/message.ts';
-import { walDirectory } from '../../core/server/boot.ts';
+import { dbPath, walDirectory } from '../../core/server/boot.ts';
 import { type MemberConfig, memberDefaults } from '../../core/server/config.ts';
 import { Member } from '../../core/server/member.ts';
 import type { EtcdNetwork, EtcdPorts, PeerAnswer, PeerCall, V2Answer } from '../../core/server/ports.ts';
 import { rootName } from '../../core/store/auth/records.ts';
-import { type AuthInfo, SimpleTokens } from '../../core/store/auth/tokens.ts';
+import type { AuthInfo } from '../../core/store/auth/tokens.ts';
 import { type ReadV2, readV2, type V2Request } from '../../core/store/v2/request.ts';
 import { type DiskWatch, VirtualMachine } from '../run/machine.ts';
 import { Kind, logLevelNames } from '../trace/kinds.ts';
 import type { CrashOutcome, SyncCompletion } from '../world/disk/disk.ts';
 import type { RandomStream } from '../world/random.ts';
+import { type Answering, BookedTokens } from './answers.ts';
 import { memberSettingsOf } from './knobs.ts';
-import { Observation } from './observation.ts';
+import { Observation, type SyncsDone } from './observation.ts';
 import type { PeerAnswerEnvelope, StreamEnvelope, StreamFrame } from './streams.ts';
 import type { RequestEnvelope, Transport } from './transport.ts';
 import { adminEndpoint, Ev, type World, type WorldOptions } from './world.ts';
@@ -58,6 +61,10 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   faces: Faces | null = null;
   /** It was leader at some time. */
   private hasLed = false;
+  private pausedNs = 0;
+  /** The sort of input that is handled now. */
+  private input: number = Input.start;
+  readonly syncsDone: SyncsDone;
 
   private readonly world: World;
   private readonly transport: Transport;
@@ -65,8 +72,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   private readonly electionRandom: RandomStream;
   private observation: Observation;
   private openRequests = new Map<RequestId, RequestEnvelope>();
-  /** By their number among all of the run. */
-  private readonly openV2Calls = new Map<RequestId, number>();
+  /** With their number among all of the run. */
+  private readonly openV2Calls = new Map<RequestId, { readonly call: number; readonly bytes: number }>();
   private nextRequest = 1;
 
   /** What its program has from the next start on. */
@@ -75,7 +82,9 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   startedWith: BugSwitches;
 
   constructor(world: World, transport: Transport, config: MemberConfig) {
-    super(world, config.id, logWatch(world, config.id));
+    const syncsDone = { log: 0, newLogFiles: 0, backend: 0 };
+    super(world, config.id, logWatch(world, config.id, syncsDone));
+    this.syncsDone = syncsDone;
     this.world = world;
     this.transport = transport;
     this.config = { ...config, failpoint: (site) => this.failpoints.pass(site) };
@@ -106,6 +115,11 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     return names.reduce((sum, name) => sum + this.disk.sizeBytes(`${walDirectory}/${name}`), 0);
   }
 
+  /** The newest snapshot that its process counts as durable. */
+  get snapshotIndex(): number {
+    return this.observation.snapshotIndex;
+  }
+
   requireMember(): Member {
     if (this.member === null) throw new Error(`n${this.number} is down`);
     return this.member;
@@ -127,8 +141,10 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       random: this,
       log: this,
     };
-    const security = { tokens: new WorldTokens(this, this.world.knob('authTokenTtlSeconds')) };
-    this.member = new Member(this.startConfig(), ports, this.observation, security);
+    const tokens = new WorldTokens(this, this.world.knob('authTokenTtlSeconds'), (isOver) =>
+      this.world.invariants.answers.onRefusal(this.number, 'token', errors.invalidAuthToken.message, isOver),
+    );
+    this.member = new Member(this.startConfig(), ports, this.observation, { tokens });
     this.handle(Input.start, this.cause, 0, null);
   }
 
@@ -159,6 +175,20 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     facts.crashes++;
     facts.droppedSectors += droppedSectors;
     facts.tornFiles += tornFiles;
+  }
+
+  override pause(cause: number): void {
+    this.pausedNs = this.world.scheduler.nowNs;
+    super.pause(cause);
+  }
+
+  override resume(cause: number): void {
+    const { member, world, config } = this;
+    const electionNs = config.electionTicks * config.heartbeatIntervalMs * nsPerMs;
+    const voters = member?.role === 'leader' ? member.configuration : null;
+    if (member !== null && voters !== null && world.scheduler.nowNs - this.pausedNs >= electionNs)
+      world.invariants.conduct.onStandstill(this.number, member.term, voters);
+    super.resume(cause);
   }
 
   /** SIGTERM: the process is gone as soon as its member has brought everything to its disk. One that is paused goes on for that. */
@@ -265,7 +295,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   v2Request(call: number, request: V2Request): boolean {
     if (!this.serves) return false;
     const id = requestId(this.nextRequest++);
-    this.openV2Calls.set(id, call);
+    this.openV2Calls.set(id, { call, bytes: request.path.length + request.val.length });
     this.handle(Input.v2Request, this.world.trace.length - 1, id, request);
     return true;
   }
@@ -282,6 +312,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
    */
   private handle(input: number, cause: number, token: number, payload: unknown): void {
     this.cause = cause;
+    this.input = input;
     try {
       giveInput(this.requireMember(), input, token, payload);
       this.world.invariants.onInput();
@@ -299,10 +330,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     }
     this.observation.compare();
     if (this.member?.role === 'leader') this.hasLed = true;
-    if (this.member?.stopped === true) {
-      this.world.trace.add(Kind.stopped, this.number, cause);
-      this.world.facts.gracefulStops++;
-    }
+    if (this.member?.stopped === true) this.observation.onStopped(this.member);
     if (this.member?.failed === true || this.member?.stopped === true) this.end();
   }
 
@@ -343,10 +371,12 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     const { invariants } = this.world;
     if (message.type === MessageType.appResp && !messageReject(message)) {
       const index = messageIndex(message);
+      this.observation.relies('acknowledges entries');
       invariants.onPromisedAppend(this.number, index, this.requireMember().termAt(index));
       if (index > this.requireMember().commitIndex)
         invariants.conduct.onAcknowledged(this.number, message.term, index);
     } else if (message.type === MessageType.voteResp && !messageReject(message)) {
+      this.observation.relies('votes');
       invariants.onPromisedVote(this.number, message.term, message.to);
     } else if (message.type === MessageType.vote) {
       invariants.onPromisedVote(this.number, message.term, this.number);
@@ -361,16 +391,29 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   respondV2(request: RequestId, answer: V2Answer): void {
     this.faces?.answers.respondV2(request, answer);
-    const call = this.openV2Calls.get(request);
+    const open = this.openV2Calls.get(request);
+    if (open === undefined) return;
     this.openV2Calls.delete(request);
-    if (call !== undefined) this.world.v2.answered(call, answer);
+    const at = this.answering();
+    if (at !== null && answer.kind === 'refused')
+      this.world.invariants.answers.onV2Refusal(at, open.bytes, answer.reason);
+    this.world.v2.answered(open.call, answer);
+  }
+
+  private answering(): Answering | null {
+    const member = this.requireMember();
+    const { state } = member;
+    return state === null ? null : { member, state, config: this.config };
   }
 
   private renewed(): void {
-    const { role, term } = this.requireMember();
+    const { role, term, configuration } = this.requireMember();
     const { invariants, scheduler } = this.world;
-    if (role === 'leader' && this.clock.isTrue)
-      invariants.conduct.onRenewal(this.number, term, scheduler.nowNs);
+    if (role !== 'leader' || !this.clock.isTrue) return;
+    invariants.conduct.onRenewal(this.number, term, scheduler.nowNs);
+    const isAtOnce = this.input === Input.request || this.input === Input.peerCall;
+    if (isAtOnce && configuration !== null)
+      invariants.conduct.onRenewedAtOnce(this.number, term, configuration);
   }
 
   respond(request: RequestId, response: ClientResponse): void {
@@ -378,6 +421,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     const envelope = this.openRequests.get(request);
     if (envelope === undefined) return this.faces?.answers.respond(request, response);
     this.openRequests.delete(request);
+    const at = this.answering();
+    if (at !== null) this.world.invariants.answers.onAnswer(at, envelope.request, response);
     if (envelope.client === adminEndpoint) {
       const text = this.world.admin.answered(envelope.call, response);
       this.world.say('note', `n${this.number} answers: ${text}`, this.cause);
@@ -434,7 +479,7 @@ interface ArrivedSnapshot {
 /** What the world itself signs its requests with, as a person who runs the cluster: it may do everything. */
 export const worldToken = fromText('world.0');
 
-class WorldTokens extends SimpleTokens {
+class WorldTokens extends BookedTokens {
   override info(token: ByteString, revision: number, nowNs: number): AuthInfo | null {
     return token === worldToken ? { username: rootName, revision } : super.info(token, revision, nowNs);
   }
@@ -522,7 +567,7 @@ function isLog(path: string): boolean {
   );
 }
 
-function logWatch(world: World, member: number): DiskWatch {
+function logWatch(world: World, member: number, done: SyncsDone): DiskWatch {
   const { logs } = world.invariants;
   return {
     watches: isLog,
@@ -531,7 +576,12 @@ function logWatch(world: World, member: number): DiskWatch {
       logs.onSyncStarted(member, sync);
       world.onMoment('sync', member);
     },
-    onSyncDone: (path, sync, failed) => logs.onSyncDone(member, sync, path, failed),
+    onSyncDone(path, sync, failed) {
+      logs.onSyncDone(member, sync, path, failed);
+      if (path === dbPath) done.backend++;
+      else if (path.endsWith('.wal')) done.log++;
+      else if (path.endsWith('.wal.tmp')) done.newLogFiles++;
+    },
     onSyncLost: (sync) => logs.onSyncLost(member, sync),
   };
 }

@@ -25,11 +25,10 @@ import { RandomStream } from '../world/random.ts';
 import { defaultLinks } from '../world/network.ts';
 import { withPrefix } from './client_actor.ts';
 import { Cluster, type SeenViolation } from './cluster.ts';
-import { conductGuarantees } from './conduct.ts';
 import { type Finale, finale } from './finale.ts';
 import { judgeHistory } from './history_verdict.ts';
 import { clientPrefix, type ImportedDirectory, recordOf } from './imported.ts';
-import { invariantGuarantees, type InvariantName, latentInvariants } from './invariants.ts';
+import { invariantGuarantees, type InvariantName, latentInvariants, reasonInvariants } from './invariants.ts';
 import { checkKnobs, drawKnobs } from './knobs.ts';
 import { violationGraceMs } from './limits.ts';
 import { Duties } from './liveness.ts';
@@ -348,7 +347,7 @@ function ownResult(check: ScenarioCheck, exceeded: boolean): CheckResult {
 
 /** What is lost comes first; who did something too early, or not in time, says why. */
 function invariantViolations(seen: readonly SeenViolation[]): Violation[] {
-  const isReason = ({ invariant }: SeenViolation): boolean => invariant in conductGuarantees;
+  const isReason = ({ invariant }: SeenViolation): boolean => reasonInvariants.has(invariant);
   const inOrder = [...seen.filter((each) => !isReason(each)), ...seen.filter(isReason)];
   return inOrder.map(({ invariant, sentence, atNs, event }) => ({
     check: invariantGuarantees[invariant].name,

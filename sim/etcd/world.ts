@@ -42,6 +42,8 @@ export class World extends AnyWorld {
   readonly v2 = new V2Calls(this);
   readonly v2Watches = new V2Watches(this);
   readonly wireMode: boolean;
+  /** How often a member has called something durable, by the kind of moment. */
+  readonly durableMoments = new Map<string, number>();
   /** Told of what members do that makes them vulnerable. */
   onMoment: (moment: Moment, member: number) => void = () => undefined;
 

@@ -6,6 +6,7 @@ import { sources } from '../tidy/sources.ts';
 const mutants: Readonly<Record<string, string>> = {
   invariantGuarantees: 'checkers/invariant_mutants',
   conductGuarantees: 'checkers/invariant_mutants',
+  answerGuarantees: 'checkers/invariant_mutants',
   quorumGuarantees: 'checkers/invariant_mutants',
   standingGuarantees: 'checkers/invariant_mutants',
   upkeepGuarantees: 'checkers/invariant_mutants',

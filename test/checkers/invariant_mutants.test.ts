@@ -95,7 +95,7 @@ function story(seed: number): Seen[] {
 }
 
 /** A term of office, in which everybody does what he should, or one thing too early. */
-function conduct({ conduct: told }: Invariants, { member, term, wrong }: Of<'conduct'>): void {
+function conduct({ conduct: told, answers }: Invariants, { member, term, wrong }: Of<'conduct'>): void {
   const asked = fromText('a read');
   const nowNs = term * 100 * nsPerSecond;
   const follower = other(member);
@@ -114,6 +114,14 @@ function conduct({ conduct: told }: Invariants, { member, term, wrong }: Of<'con
   told.onApply(member, 7, !(wrong === 'logFirst' && term % 2 === 0));
   told.onRepaired(member, 9, wrong === 'logFirst' && term % 2 === 1 ? 8 : 9);
   told.onCompacted(member, term, wrong === 'compactionRemoves' ? 1 : 0);
+  told.onRelied(member, 'votes', wrong !== 'syncedStart');
+  const owed = { snapshotIndex: 5, lastIndex: 7, consistentIndex: 6 };
+  const less = [{ snapshotIndex: 4 }, { lastIndex: 6 }, { consistentIndex: 5 }][term - 1];
+  const lost = less === undefined ? 'no log' : { ...owed, ...less };
+  told.onRehearsed(member, 'has stopped', owed, wrong === 'bootableDisk' ? lost : { ...owed, lastIndex: 8 });
+  told.onResumed(4, 1, wrong === 'resumedWatches' ? 6 : 7, 7);
+  answers.onRefusal(member, 'put', 'corrupt cluster', wrong !== 'neededRefusals');
+  answers.onTold(member, 'leases', wrong === 'ownState' ? '7' : '7, 9', '7, 9');
 }
 
 function tell(checks: Invariants, each: Seen, syncs: number): void {
@@ -190,9 +198,12 @@ function one<Kind extends Seen['kind']>(
 
 const other = (member: number): number => (member % 3) + 1;
 
-/** A guarantee without a mutant does not compile. What is to happen in time takes a whole cluster: duties.test.ts. */
+/** A guarantee without a mutant does not compile. What is to happen in time takes a whole cluster: test/cluster/conduct.test.ts. */
 const mutants: Readonly<
-  Record<Exclude<InvariantName, 'duties'>, (seen: readonly Seen[], pick: number) => readonly Seen[]>
+  Record<
+    Exclude<InvariantName, 'duties' | 'housekeeping'>,
+    (seen: readonly Seen[], pick: number) => readonly Seen[]
+  >
 > = {
   electionSafety: one('leads', (each) => [each, { ...each, member: other(each.member) }]),
   logMatching: one('stores', (each) => [{ ...each, hash: each.hash + 1 }]),
@@ -232,6 +243,11 @@ const mutants: Readonly<
   logFirst: one('conduct', (each) => [{ ...each, wrong: 'logFirst' }]),
   claimedLeases: one('conduct', (each) => [{ ...each, wrong: 'claimedLeases' }]),
   compactionRemoves: one('conduct', (each) => [{ ...each, wrong: 'compactionRemoves' }]),
+  syncedStart: one('conduct', (each) => [{ ...each, wrong: 'syncedStart' }]),
+  bootableDisk: one('conduct', (each) => [{ ...each, wrong: 'bootableDisk' }]),
+  resumedWatches: one('conduct', (each) => [{ ...each, wrong: 'resumedWatches' }]),
+  neededRefusals: one('conduct', (each) => [{ ...each, wrong: 'neededRefusals' }]),
+  ownState: one('conduct', (each) => [{ ...each, wrong: 'ownState' }]),
   noPanic: one('works', (each) => [each, { kind: 'panics', member: each.member }]),
 };
 

@@ -1,8 +1,23 @@
-import { describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { errors } from '../../core/api/errors.ts';
+import { fromText } from '../../core/base/bytes.ts';
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
+import { Watches } from '../../core/client/watches.ts';
+import type { Disk } from '../../core/ports.ts';
+import { RaftLoop } from '../../core/server/raft_loop.ts';
+import { ClientRequests } from '../../core/server/requests.ts';
+import { Running } from '../../core/server/running.ts';
+import { SnapshotMaker } from '../../core/server/snapshots.ts';
+import { Backend } from '../../core/storage/backend/backend.ts';
+import { Snapshotter } from '../../core/storage/snap/snapshotter.ts';
+import { Wal } from '../../core/storage/wal/wal.ts';
+import { SimpleTokens } from '../../core/store/auth/tokens.ts';
+import { Lessor } from '../../core/store/lease/lessor.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
+import { BookedTokens } from '../../sim/etcd/answers.ts';
 import { type OpenRun, openRun } from '../../sim/etcd/run.ts';
 import { finale } from '../../sim/etcd/finale.ts';
+import type { Scenario } from '../../sim/etcd/scenario.ts';
 import { troubled } from './one_trouble.ts';
 
 const calm = troubled(
@@ -72,4 +87,148 @@ it('a watch that falls silent is told at the end', () => {
   // What comes on its streams is lost from now on, and no connection ends.
   Object.defineProperty(client, 'frame', { value: () => undefined });
   expect(finale(cluster).diverged).toMatch(/^watch 1 of c1 fell silent: it never heard of revision \d+$/);
+});
+
+describe('a mistake that has done no harm yet', () => {
+  afterEach(() => void vi.restoreAllMocks());
+
+  const nothing = (): undefined => undefined;
+  const writer: Scenario['workload'] = function* (client) {
+    for (;;) {
+      yield* client.put('a', 'b');
+      yield* client.sleep(150);
+    }
+  };
+
+  /** What is found within so many seconds, in a cluster of one with one client unless it says otherwise. */
+  function found(seconds: number, change: Partial<Scenario>): string {
+    const run = openRun({ scenario: { ...calm, members: 1, workload: writer, ...change }, seed: '1' });
+    run.runUntil(seconds * nsPerSecond);
+    return run.cluster.violations.map(({ invariant, sentence }) => `${invariant}: ${sentence}`).join('\n');
+  }
+
+  it('a start that does not wait for the sync of its log', () => {
+    vi.spyOn(RaftLoop.prototype, 'start').mockImplementation(nothing);
+    const bounced = troubled(function* (story) {
+      yield* story.sleep(50);
+      yield* story.bounce(1, 10);
+    });
+    expect(found(3, { nemesis: bounced.nemesis })).toMatch(/^syncedStart: n1 applies an entry before/);
+  });
+
+  it('a snapshot of which the log has no record', () => {
+    vi.spyOn(Wal.prototype, 'saveSnapshot').mockImplementation(nothing);
+    expect(found(3, { member: { snapshotCount: 3 } })).toMatch(/^bootableDisk: n1 .* start from entry 0/);
+  });
+
+  it('a clean stop that does not wait for the backend', () => {
+    vi.spyOn(Backend.prototype, 'commit').mockImplementation(function (this: Backend, token) {
+      const { disk, path } = this as unknown as { disk: Disk; path: string };
+      if (token !== undefined) disk.sync(path, token);
+    });
+    const stopped = troubled(function* (story) {
+      yield* story.sleep(50);
+      story.stop(1);
+    });
+    expect(found(3, { nemesis: stopped.nemesis })).toMatch(
+      /^bootableDisk: n1 has stopped .* backend would hold/,
+    );
+  });
+
+  it('a leader that stood still and renews at once', () => {
+    const stoodStill = troubled(
+      function* (story) {
+        const leader = story.leader();
+        yield* story.sleep(500);
+        story.pause(leader);
+        yield* story.sleep(1000);
+        story.resume(leader);
+      },
+      {
+        clients: 3,
+        *workload(client) {
+          const { etcd, number } = client;
+          const ID = BigInt(number);
+          for (;;) {
+            yield* etcd.call({ kind: 'lease_grant', lease_grant: { ID, TTL: 60 } });
+            for (let i = 0; i < 5; i++) {
+              yield* etcd.call({ kind: 'lease_keep_alive', lease_keep_alive: { ID } });
+              yield* client.sleep(200);
+            }
+          }
+        },
+        durationMs: 4000,
+      },
+    );
+    expect(found(4, stoodStill)).toBe('');
+    vi.spyOn(Running.prototype, 'leadsSurely').mockReturnValue(true);
+    expect(found(4, stoodStill)).toMatch(/^leadersRenew: n\d renewed a lease after it stood still/);
+  });
+
+  it('a watch that is resumed at another revision', () => {
+    const watches = Watches.prototype as unknown as { wake(watch: { nextRevision: number }): void };
+    vi.spyOn(watches, 'wake').mockImplementation((watch) => void watch.nextRevision--);
+    const sentences = found(4, {
+      *nemesis(story) {
+        yield* story.sleep(3000);
+        story.stop(1);
+      },
+      *workload(client) {
+        const { etcd } = client;
+        yield* client.sleep(2500);
+        yield* etcd.watch({ key: fromText('a'), start_revision: 50 });
+        yield* client.sleep(5000);
+      },
+    });
+    expect(sentences).toMatch(/^resumedWatches: c1 resumes watch 1 at revision 49, .* next is 50/);
+  });
+
+  it('no commit of the backend, and no snapshot', () => {
+    vi.spyOn(Backend.prototype, 'onInterval').mockImplementation(nothing);
+    vi.spyOn(SnapshotMaker.prototype, 'isDue').mockReturnValue(false);
+    const sentences = found(9, { member: { snapshotCount: 3 } });
+    expect(sentences).toMatch(/housekeeping: for 4.1 s n1 keeps changes from its backend's file/);
+    expect(sentences).toMatch(/housekeeping: for 4 s n1 is more than 3 entries past its snapshot/);
+  });
+
+  it('old files that stay', () => {
+    const kept = { walSegmentBytes: 300, walFilesKept: 1, snapshotFilesKept: 1, purgeIntervalMs: 100 };
+    const member = { ...kept, snapshotCount: 5 };
+    expect(found(9, { member })).toBe('');
+    vi.spyOn(Wal.prototype, 'purge').mockReturnValue(0);
+    vi.spyOn(Snapshotter.prototype, 'purge').mockReturnValue([]);
+    const sentences = found(9, { member });
+    expect(sentences).toMatch(/housekeeping: .* keeps the log file/);
+    expect(sentences).toMatch(/housekeeping: .* keeps the snapshot/);
+  });
+
+  it('a refusal without its reason', () => {
+    const requests = ClientRequests.prototype as unknown as { refuse(): unknown };
+    vi.spyOn(requests, 'refuse').mockReturnValue(errors.notSupportedForLearner);
+    expect(found(1, {})).toMatch(/^neededRefusals: n1 refuses a put with ".* for learner", which is not so/);
+  });
+
+  it('a lease that is not listed', () => {
+    vi.spyOn(Lessor.prototype, 'list').mockReturnValue([]);
+    const sentences = found(3, {
+      *workload(client) {
+        const { etcd } = client;
+        yield* client.sleep(2500);
+        yield* etcd.call({ kind: 'lease_grant', lease_grant: { ID: 7n, TTL: 60 } });
+        yield* etcd.call({ kind: 'lease_leases', lease_leases: {} });
+      },
+    });
+    expect(sentences).toBe('ownState: n1 tells as its leases none, and has 7');
+  });
+
+  it('a token that is forgotten before its time', () => {
+    const isOver: boolean[] = [];
+    const tokens = new BookedTokens({ below: () => 0 }, 5, (each) => isOver.push(each));
+    tokens.enable();
+    tokens.assign({ username: fromText('u'), revision: 1, index: 9, simpleToken: fromText('t'), nowNs: 0 });
+    expect(tokens.info(fromText('t.9'), 1, 4 * nsPerSecond)).not.toBeNull();
+    vi.spyOn(SimpleTokens.prototype, 'info').mockReturnValue(null);
+    for (const second of [8, 9]) tokens.info(fromText('t.9'), 1, second * nsPerSecond);
+    expect(isOver).toEqual([false, true]);
+  });
 });

@@ -38,8 +38,17 @@ describe('the verdict', () => {
     for (const check of verdict.checks) expect([check.name, check.status]).toEqual([check.name, 'passed']);
     for (const { guarantee } of verdict.checks) expect(guarantee.length).toBeGreaterThan(20);
     const unseen = Object.entries(cluster.world.invariants.looked).filter(([, times]) => times === 0);
-    // No client has a lease, and duties are asked for by whoever runs a scenario.
-    expect(unseen.map(([name]) => name)).toEqual(['leadersRenew', 'claimedLeases', 'duties']);
+    // Nobody restarts or takes a snapshot, clients only read and write, and duties and chores are asked for by whoever runs a scenario.
+    expect(unseen.map(([name]) => name)).toEqual([
+      'syncedStart',
+      'bootableDisk',
+      'leadersRenew',
+      'claimedLeases',
+      'resumedWatches',
+      'duties',
+      'housekeeping',
+      'ownState',
+    ]);
   });
 
   /** Without telling the atlas. */

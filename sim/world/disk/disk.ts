@@ -282,6 +282,11 @@ export class VirtualDisk implements Disk {
     return this.hits;
   }
 
+  /** When the last of the syncs under way is due; 0 if there is none. */
+  get busyUntilNs(): number {
+    return this.syncs.reduce((ns, { doneNs }) => Math.max(ns, doneNs), 0);
+  }
+
   get usedSpaceBytes(): number {
     return this.usedBytes;
   }
@@ -318,7 +323,7 @@ export class VirtualDisk implements Disk {
   release(): void {
     if (!this.standsStill) return;
     this.standsStill = false;
-    const lastNs = this.syncs.reduce((ns, { doneNs }) => Math.max(ns, doneNs), this.host.nowNs());
+    const lastNs = Math.max(this.busyUntilNs, this.host.nowNs());
     for (const sync of this.syncs) {
       sync.moved = true;
       sync.doneNs = lastNs;

@@ -24,12 +24,18 @@ const silentHost: DiskHost = {
 };
 
 /** What a power loss would leave now; see VirtualDisk.crash. The disk and its streams are not touched. */
-export function imageAfterCrash(disk: VirtualDisk, mode: CrashMode, random: RandomStream): DiskImage {
+export function diskAfterCrash(disk: VirtualDisk, mode: CrashMode, random: RandomStream): VirtualDisk {
   const copy = disk.clone(silentHost, random.fork('copy'));
   copy.crash(random, mode);
   // Faults of reading are not what is on the platter.
   Object.assign(copy.faults, noDiskFaults());
   copy.release();
+  return copy;
+}
+
+/** The same as data. */
+export function imageAfterCrash(disk: VirtualDisk, mode: CrashMode, random: RandomStream): DiskImage {
+  const copy = diskAfterCrash(disk, mode, random);
   const directories: string[] = [];
   const files: { path: string; bytes: Uint8Array }[] = [];
   const visit = (folder: string): void => {
