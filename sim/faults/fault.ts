@@ -258,6 +258,7 @@ export interface Machine {
   /** It runs, and can be asked something. */
   readonly serves: boolean;
   crash(mode: CrashMode, cause: number): void;
+  endAtOnce(cause: number): void;
   scheduleBoot(): void;
   terminate(cause: number): void;
   pause(cause: number): void;

@@ -2,6 +2,7 @@
  * Faults of processes: their lives (crash, stop, pause), the program that they run, and what a person with etcdctl asks of the cluster.
  *
  * A power loss ends the process at once and leaves of the un-synced writes what `mode` says. SIGTERM ends it when everything is on its disk.
+ * SIGKILL ends it at once, and the next one finds in the page cache what a later power loss may still take.
  * A paused process keeps its place: what comes meanwhile is handled when it goes on, in order. A failpoint is a power loss at a named place
  * in the program.
  */
@@ -166,6 +167,22 @@ const stop = fault('stop', { member: aMember })({
   },
 });
 
+const kill = fault('kill', { member: aMember })({
+  needsEtcd: true,
+  does: 'SIGKILL: un-synced writes stay un-synced',
+  permits: (world, action) => world.machine(action.member).isUp,
+  act: (world, action, cause) => world.machine(action.member).endAtOnce(cause),
+  sentence: (action, nameOf) => `kill ${nameOf(action.member)}`,
+  flag: (actions) => flagText(`kill ${namesIn(actions)}`),
+  line: (action) => `kill(${action.member})`,
+  verbs: {
+    /** Ends the member's process at once; its machine goes on. False if it does not run. */
+    kill(this: Nemesis, member: number): boolean {
+      return this.intervene({ kind: 'kill', member });
+    },
+  },
+});
+
 const failpoint = fault('failpoint', { member: aMember, site: aText, skip: integer(0) })({
   needsEtcd: true,
   does: 'the process ends, with power lost, at its next pass of a place but so many',
@@ -274,5 +291,5 @@ const switchBug = fault('switchBug', { member: aMember, bug, on: boolean })({
 
 /** In the order in which lists of all kinds name them. */
 export const lifeFaults = [crash, restart, pause, resume] as const;
-export const endFaults = [stop] as const;
+export const endFaults = [stop, kill] as const;
 export const programFaults = [failpoint, disarm, admin, switchBug] as const;

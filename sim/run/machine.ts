@@ -93,6 +93,13 @@ export abstract class VirtualMachine {
     this.end();
   }
 
+  /** SIGKILL: the process is gone, and its page cache stays as it is, neither lost nor durable. */
+  endAtOnce(cause: number): void {
+    const { trace } = this.anyWorld;
+    trace.add(Kind.failed, this.number, cause, trace.string('killed'));
+    this.end();
+  }
+
   /** The process ends, however that came. */
   protected end(): void {
     this.forget();

@@ -37,6 +37,8 @@ function* everything(story: Story): Script {
   story.disarmFailpoints();
   story.restart(two);
   yield* story.restartGracefully(one, 50);
+  story.kill(two);
+  story.restart(two);
   story.suspend(leader);
   yield* story.sleep(100);
   story.unsuspend(leader);

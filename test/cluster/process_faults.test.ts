@@ -61,6 +61,26 @@ describe('a graceful stop', () => {
   });
 });
 
+it('a killed process leaves what was not synced to the next one, and to a later power loss', () => {
+  const file = passed(
+    troubled(function* (story) {
+      story.slowDisk(1, { syncMinMs: 300, syncMeanMs: 0 });
+      yield* story.sleep(450);
+      story.kill(1);
+      story.restart(1);
+      yield* story.sleep(30);
+      story.crash(1, 'drop');
+      story.restart(1);
+    }),
+  );
+  expect(kindsOf(file)).toEqual(['disk', 'kill', 'restart', 'crash', 'restart']);
+  const entries = rows(file, 'recovered', (row) => file.trace.lanes[row] === 1).map((row) =>
+    file.trace.arg(row, 0),
+  );
+  const [, afterKill = 0, afterPowerLoss = 0] = entries;
+  expect(afterPowerLoss).toBeLessThan(afterKill);
+});
+
 describe('a power loss', () => {
   it('tells of every file what it kept and lost', () => {
     const file = passed(

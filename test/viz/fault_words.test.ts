@@ -39,6 +39,7 @@ const told: readonly (readonly [InterventionAction, string, string, boolean])[] 
   ],
   [{ kind: 'link', ...links, settings: {} }, 'links n1 \u2192 n2 n3 are as all others', 'usual links', true],
   [{ kind: 'clog', ...links, forNs: 0 }, 'links n1 \u2192 n2 n3 are clogged no more', 'unclog', true],
+  [{ kind: 'kill', member: 2 }, 'kill n2', 'kill n2', false],
   [{ kind: 'stop', member: 2 }, 'stop n2', 'stop n2', false],
   [{ kind: 'clockDrift', member: 2, ppm: -30 }, 'clock of n2 runs 30 ppm slow', '30 ppm slow n2', false],
   [{ kind: 'clockDrift', member: 2, ppm: 0 }, 'clock of n2 runs true', 'true clock', true],
