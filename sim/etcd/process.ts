@@ -197,6 +197,10 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.handle(Input.terminate, cause, 0, null);
   }
 
+  closeStreams(): void {
+    this.transport.watches.closeAll(this.number);
+  }
+
   protected forget(): void {
     this.transport.watches.memberDown(this.number);
     this.transport.peers.memberDown(this.number);

@@ -112,6 +112,13 @@ export class WatchTransport {
     }
   }
 
+  /** The kernel of the member's machine closes the connections of a process that is gone: clients hear of it after one way. */
+  closeAll(member: number): void {
+    for (const [id, stream] of this.streams) {
+      if (stream.member === member) this.toClient(id, { kind: 'closed', reason: 'connection lost' });
+    }
+  }
+
   /** The member's process is gone: its connections end. */
   memberDown(member: number): void {
     for (const [id, stream] of this.streams) if (stream.member === member) this.break(id, stream);

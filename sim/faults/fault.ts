@@ -259,6 +259,8 @@ export interface Machine {
   readonly serves: boolean;
   crash(mode: CrashMode, cause: number): void;
   endAtOnce(cause: number): void;
+  /** Of a machine that has streams to clients. */
+  closeStreams?(): void;
   scheduleBoot(): void;
   terminate(cause: number): void;
   pause(cause: number): void;

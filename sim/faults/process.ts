@@ -19,6 +19,7 @@ import {
   namesIn,
   type Nemesis,
   oneOf,
+  optional,
   type Target,
 } from './fault.ts';
 
@@ -36,11 +37,12 @@ function runningOf(target: Target): number {
   return target.kind === 'member' && target.life !== 'down' ? target.member : 0;
 }
 
-const crash = fault('crash', { member: aMember, mode: oneOf(...crashModes) })({
-  does: 'power loss: the process is gone at once; `mode` decides about un-synced writes',
+const crash = fault('crash', { member: aMember, mode: oneOf(...crashModes), closes: optional(boolean) })({
+  does: 'power loss: the process is gone at once; `mode` decides about un-synced writes. With `closes` its machine lives on, and tells who watches there at once',
   act(world, action, cause) {
     const machine = world.machine(action.member);
     const { disk, isUp, booting } = machine;
+    if (action.closes === true) machine.closeStreams?.();
     // A machine whose process has stopped by itself still has a page cache to lose.
     if (isUp || booting || disk.hasUnsynced() || disk.hidesLoss) machine.crash(action.mode, cause);
   },
@@ -51,20 +53,25 @@ const crash = fault('crash', { member: aMember, mode: oneOf(...crashModes) })({
   },
   milder: (action) =>
     crashModes.slice(0, crashModes.indexOf(action.mode)).map((mode) => ({ ...action, mode })),
-  line: (action, literal) => `crash(${action.member}, ${literal(action.mode)})`,
+  line: (action, literal) =>
+    `crash(${action.member}, ${literal(action.mode)}${action.closes === true ? ', true' : ''})`,
   verbs: {
     /** On a disk that has lied nothing is torn: half of a database that was never durable is a wrong state, not an old one. */
-    crash(this: Nemesis, member: number, mode: CrashMode = 'random'): void {
+    crash(this: Nemesis, member: number, mode: CrashMode = 'random', closes = false): void {
       if (!this.isUp(member)) return;
       const whole = this.disk(member).hasLied && mode !== 'keep' ? 'drop' : mode;
-      this.intervene({ kind: 'crash', member, mode: whole });
+      this.intervene({ kind: 'crash', member, mode: whole, ...(closes ? { closes } : {}) });
     },
   },
   menu(target) {
     const member = runningOf(target);
     if (member === 0) return [];
     return [
-      ['crash', 'crash: the process ends, the page cache survives', { kind: 'crash', member, mode: 'keep' }],
+      [
+        'crash',
+        'crash: the process ends, the page cache survives',
+        { kind: 'crash', member, mode: 'keep', closes: true },
+      ],
       ['power', 'power loss: unsynced writes are lost', { kind: 'crash', member, mode: 'drop' }],
       ['tear', 'power loss: unsynced writes are torn', { kind: 'crash', member, mode: 'tear' }],
     ];
