@@ -5,8 +5,13 @@
  * base64 of a trace file, gzipped or not, and the page opens with that run, from file:// and without a request. In a
  * replacement text for String.replace, base64 needs no escaping: it has no '$' and no '<'.
  */
+import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { gzipSync } from 'node:zlib';
+import MessageFormat from '@messageformat/core';
+import compileModule from '@messageformat/core/compile-module.js';
 import { build, defineConfig, type Plugin } from 'vite';
+import { keyOf } from './model/text.ts';
 
 const tracePlaceholder = '__DETCD_TRACE__';
 const page = 'index.html';
@@ -30,7 +35,7 @@ async function wholePage(root: string): Promise<string> {
     base: './',
     configFile: false,
     logLevel: 'warn',
-    plugins: [workerInside()],
+    plugins: [workerInside(), catalogues()],
     worker: { format: 'es', rolldownOptions: { output: { codeSplitting: false } } },
     build: {
       write: false,
@@ -61,6 +66,41 @@ function workerInside(): Plugin {
       return this.resolve(source.replace('_class', '_inside'), importer);
     },
   };
+}
+
+/** `languages/zh.json?messages` is that catalogue with its ICU messages compiled to functions: the page has no parser for them. */
+function catalogues(): Plugin {
+  const mark = '\0messages:';
+  return {
+    name: 'detcd-catalogues',
+    enforce: 'pre',
+    resolveId: {
+      filter: { id: /\.json\?messages$/ },
+      handler: (source) => mark + /(\w+)\.json/.exec(source)?.[1],
+    },
+    load: { filter: { id: /messages:/ }, handler: (id) => catalogueModule(id.slice(mark.length)) },
+  };
+}
+
+/** A message with nothing but places for values needs no code. These are nearly all, and are packed: the package has them twice. */
+function catalogueModule(language: string): string {
+  const file = readFileSync(new URL(`languages/${language}.json`, import.meta.url), 'utf8');
+  const sections = JSON.parse(file) as Record<string, Record<string, string>>;
+  const own = Object.entries({ ...sections['page'], ...sections['lessons'] }).map(
+    ([english, message]) => [keyOf(english), message] as const,
+  );
+  const said = Object.entries({ ...sections['simulator'], ...sections['pieces'] });
+  const those = (isPlain: boolean) => {
+    const isMeant = ([, message]: readonly [string, string]): boolean =>
+      /^(?:[^{}']|\{\w+\})*$/.test(message) === isPlain;
+    return {
+      messages: Object.fromEntries(own.filter(isMeant)),
+      simulator: Object.fromEntries(said.filter(isMeant)),
+    };
+  };
+  const packed = gzipSync(JSON.stringify(those(true)), { level: 9 }).toString('base64');
+  const code = compileModule(new MessageFormat(language), those(false));
+  return code.replace('export default {', `export default { packed: '${packed}',`);
 }
 
 /** Moves a script to the end of the body, where the elements it looks for exist. */
@@ -96,7 +136,7 @@ const sources = fileURLToPath(new URL('.', import.meta.url));
 export default defineConfig({
   root: sources,
   base: './',
-  plugins: [standalonePage(sources)],
+  plugins: [standalonePage(sources), catalogues()],
   worker: { format: 'es' },
   build: {
     outDir: '../dist/viz',
@@ -109,12 +149,10 @@ export default defineConfig({
     // The standalone page is a build within the build, which takes as long.
     rolldownOptions: {
       checks: { pluginTimings: false },
-      // What the first part shares with those on demand is one file: each file is a request, and gzipped by itself.
+      // All that is needed first is one file, whoever else needs it later: each file is a request, and gzipped by itself.
       output: {
         codeSplitting: {
-          groups: [
-            { name: 'shared', test: /viz.(model.(?!build_columns)|drawing.dom|page)/, minShareCount: 2 },
-          ],
+          groups: [{ name: 'first', tags: ['$initial'] }],
         },
       },
     },

@@ -331,7 +331,7 @@ function* watchAll({ etcd }: WorkloadClient): Script {
 const lessonWatchResume: Scenario = {
   name: 'lesson-watch-resume',
   sentence:
-    'One client writes, another one watches; the members crash one after the other, and the watch goes on.',
+    'One client writes, another one watches; a process ends, a machine loses its power, and the watch goes on.',
   members: 3,
   clients: 2,
   durationMs: 9000,
@@ -340,10 +340,12 @@ const lessonWatchResume: Scenario = {
   *nemesis(story) {
     yield* story.untilLeader();
     yield* story.sleep(1500);
-    for (const member of story.members) {
-      yield* story.bounce(member, 700, 'keep');
-      yield* story.sleep(1200);
-    }
+    // With seed 1 the watch is at n3, and goes on at n1: first a process ends, then a machine loses its power.
+    story.crash(3, 'keep', true);
+    yield* story.sleep(700);
+    story.restart(3);
+    yield* story.sleep(1200);
+    yield* story.bounce(1, 700, 'drop');
   },
   sometimes: [],
 };

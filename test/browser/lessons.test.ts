@@ -13,6 +13,7 @@ describePage('a lesson', (stage) => {
     await page.locator('a[href="#lesson=election"]').click();
     await page.waitForSelector('.choice:enabled');
     expect(await accessProblems(page)).toEqual([]);
+    await page.getByRole('button', { name: /^Lanes again/ }).click();
     expect(await page.locator('.curtain').isVisible()).toBe(true);
     expect(await page.locator('.lesson-next').isDisabled()).toBe(true);
     const first = await step(page);
@@ -50,12 +51,19 @@ describePage('a lesson', (stage) => {
     await page.close();
   });
 
-  it('of two runs side by side has a curtain on each', async () => {
+  it('of two runs opens with both on the stage, and has a curtain on the lanes of each', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#lesson=prevote`, {
       reducedMotion: 'reduce',
     });
     await page.waitForSelector('.choice:enabled');
     expect(await page.locator('.stage .curtain').count()).toBe(2);
+    await page.waitForSelector('.ring-machines circle');
+    expect(await page.locator('.ring-view figcaption').allTextContents()).toEqual([
+      'without PreVote',
+      'with PreVote',
+    ]);
+    expect(await page.locator('.ring-machines circle').count()).toBe(6);
+    expect(await accessProblems(page)).toEqual([]);
     expect(errors).toEqual([]);
     await page.close();
   });

@@ -22,8 +22,33 @@ describePage('the stage', (stage) => {
     await page.close();
   });
 
+  it('a link that is pulled gets slower, and one that is clicked has its menu', async () => {
+    const { page, errors } = await stage.browser.open(`${stage.home}#live=on&stage`, {
+      reducedMotion: 'reduce',
+    });
+    await page.waitForSelector(leader);
+    const {
+      x = 0,
+      y = 0,
+      width = 0,
+      height = 0,
+    } = (await page.locator('.ring-grips line').first().boundingBox()) ?? {};
+    const [middleX, middleY] = [Math.round(x + width / 2), Math.round(y + height / 2)];
+    await page.mouse.move(middleX, middleY);
+    await page.mouse.down();
+    await page.mouse.move(middleX + 60, middleY);
+    expect(await page.locator('.ring-pull').textContent()).toBe('delay: 120 ms');
+    await page.mouse.up();
+    await page.getByRole('button', { name: 'Play' }).click();
+    await page.waitForFunction(`document.querySelector('.ring-words').textContent.includes('120 ms')`);
+    await page.mouse.click(middleX, middleY);
+    await page.getByRole('menuitem', { name: 'delay by 200 ms' }).waitFor();
+    expect(errors).toEqual([]);
+    await page.close();
+  });
+
   it('in a lesson it knows no more than was answered, and keys answer', async () => {
-    const { page } = await stage.browser.open(`${stage.home}#lesson=election&stage`, {
+    const { page } = await stage.browser.open(`${stage.home}#lesson=election`, {
       reducedMotion: 'reduce',
     });
     await page.setViewportSize({ width: 1280, height: 720 });

@@ -4,6 +4,7 @@ import { columnsOf } from '../../viz/model/build_columns.ts';
 import { modelOfColumns, type RunModel } from '../../viz/model/run_model.ts';
 import { columnsOfTrace } from '../../viz/model/trace.ts';
 
+export { inChinese } from './languages.ts';
 export * from '../../viz/model/build_columns.ts';
 export * from '../../viz/model/messages.ts';
 export * from '../../viz/model/disk.ts';

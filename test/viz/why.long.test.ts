@@ -3,12 +3,17 @@ import type { BugId } from '../../core/bugs.ts';
 import { runScenario } from '../../scenarios/any_run.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { causesOf } from '../../viz/panels/why.ts';
-import { modelOf } from './page_model.ts';
+import { galleryForPage } from '../../viz/worker/requests.ts';
+import { inChinese, modelOf, type RunModel, translated } from './page_model.ts';
 
-function told(name: string, seed: string, bug: BugId): string {
+function modelWith(name: string, seed: string, bug: BugId): RunModel {
   const scenario = findScenario(name);
   if (scenario === undefined) throw new Error(`there is no scenario ${name}`);
-  const model = modelOf(runScenario({ scenario, seed, bugs: [bug] }));
+  return modelOf(runScenario({ scenario, seed, bugs: [bug] }));
+}
+
+function told(name: string, seed: string, bug: BugId): string {
+  const model = modelWith(name, seed, bug);
   const [violation] = model.info.verdict.violations;
   if (violation === undefined) throw new Error(`${name} passed`);
   return causesOf(model, violation)
@@ -24,8 +29,48 @@ it('a lost write is told from the early acknowledgement to the leader that lacks
   expect(words, 'what was forgotten long before is left out').toMatch(/^c\d has its answer to put/);
 });
 
-it('where neither story is found, the last fault stands before the violation', () => {
-  expect(told('bug-commit-earlier-term', '1', 'commit-earlier-term')).toMatch(
+it.each([
+  [
+    'respond-before-fsync',
+    /acknowledges entry 4 while its disk still has [\d.]+ ms to go.*counts entry 4 as committed/s,
+  ],
+  [
+    'commit-earlier-term',
+    /counts entry 32 as committed.*votes for (n\d).*\1 is elected for term 7, without that entry/s,
+  ],
+  ['meta-before-data', /(n\d) crashes, and \d+ sectors .*\1 starts again.*\1 failed: backend/s],
+  [
+    'compaction-drops-tombstone',
+    /change of revision 3 is made.*compact to revision 3.*begins watch 1.*hears of 1 event on/s,
+  ],
+  ['learner-refuses-vote', /the last leader, leads no more.*tries to become leader/s],
+  ['deposed-leader-revokes', /leads after (n\d).*its clock measures the leases.*\1 answers/s],
+] as const)('%s is told by its own chain of causes', (bug, chain) => {
+  expect(told(`bug-${bug}`, '1', bug)).toMatch(chain);
+});
+
+/** One known bug for each check that catches any. */
+const byCheck = new Map(
+  galleryForPage().exhibits.flatMap(({ id, check, script }) =>
+    script === null ? [] : [[check, { id, ...script }] as const],
+  ),
+);
+
+it.each([...byCheck.values()])(
+  'what $id breaks is said in Chinese, with the same numbers',
+  ({ id, scenario, seed }) => {
+    const { violations } = modelWith(scenario, seed, id as BugId).info.verdict;
+    const numbers = (text: string) => new Set(text.match(/\d+/g));
+    for (const english of violations.slice(0, 1).flatMap(({ check, sentence }) => [check, sentence])) {
+      const chinese = inChinese(() => translated(english));
+      expect(chinese).toMatch(/\p{Script=Han}/u);
+      expect(numbers(chinese), chinese).toEqual(numbers(english));
+    }
+  },
+);
+
+it('where no story is found, the last fault stands before the violation', () => {
+  expect(told('bug-heartbeat-commit-unclipped', '1', 'heartbeat-commit-unclipped')).toMatch(
     /^The last fault before: .*\nA promise breaks: /,
   );
 });

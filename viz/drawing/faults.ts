@@ -3,6 +3,7 @@
  * model/faults.ts.
  */
 import type { Flag } from '../model/flags.ts';
+import { translated } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 import { eventAlpha, font, type Frame, stretch, xOf } from './frame.ts';
 import { fitText, hatch, roundedRect, textWidth } from './pen.ts';
@@ -70,7 +71,7 @@ function place(frame: Frame, flag: Flag, placed: Placed[]): void {
   const { context } = frame;
   const x = xOf(frame, flag.atNs);
   const text = (
-    marks[flag.kind] + (flag.kind === 'note' && flag.short === '' ? '\u2026' : flag.short)
+    marks[flag.kind] + (flag.kind === 'note' && flag.short === '' ? '\u2026' : translated(flag.short))
   ).trim();
   const width = textWidth(context, flagFont(flag), text) + 2 * flagSize.padding;
   if (x + width < 0 || x > frame.width) return;
@@ -99,7 +100,7 @@ function lengthen(frame: Frame, one: Placed, placed: readonly Placed[]): void {
   const room = Math.min(420, limit - one.x) - 2 * flagSize.padding;
   const wordsFont = flagFont(one.flag);
   const measure = (text: string): number => textWidth(context, wordsFont, text);
-  const longer = fitText(marks[one.flag.kind] + one.flag.words, room, measure);
+  const longer = fitText(marks[one.flag.kind] + translated(one.flag.words), room, measure);
   // A few more letters of a sentence say less than the short words do.
   const cut = longer.endsWith('\u2026') && longer.length < one.text.length + 10;
   if (cut || longer.length <= one.text.length) return;
@@ -174,7 +175,7 @@ export function drawCuts(frame: Frame): void {
     context.fillRect(seen.x, y, seen.width, cutBarHeight);
     context.fillStyle = hatch(context, alpha(palette.fault, 0.35), cut.held ? 10 : 6, 1, frame.pixelRatio);
     context.fillRect(seen.x, y, Math.max(2, seen.width), cutBarHeight);
-    drawCutWords(frame, cut.words, seen, y);
+    drawCutWords(frame, translated(cut.words), seen, y);
   }
 }
 

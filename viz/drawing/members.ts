@@ -2,6 +2,7 @@
  * How a member's lane looks: a band whose thickness is the role and whose colour is the term, and gaps. What they are: model/members.ts.
  */
 import { firstSpanEndingAfter, type GapSpan, Role, type RoleSpan } from '../model/members.ts';
+import { t } from '../model/text.ts';
 import { font, type Frame, stretch, xOf } from './frame.ts';
 import { cross, fitText, hatch, LabelSlots, roundedRect, textWidth } from './pen.ts';
 import { bandHeight, type Row } from './rows.ts';
@@ -69,14 +70,14 @@ function drawGap(frame: Frame, row: Row, gap: GapSpan): void {
     context.fillRect(seen.x, y, width, height);
     context.fillStyle = hatch(context, alpha(palette.muted, 0.7), 5, 1, frame.pixelRatio);
     context.fillRect(seen.x, y, width, height);
-    drawGapWords(frame, row, seen, 'paused', palette.muted);
+    drawGapWords(frame, row, seen, t`paused`, palette.muted);
     return;
   }
   context.fillStyle = alpha(palette.fault, palette.name === 'light' ? 0.05 : 0.1);
   context.fillRect(seen.x, y, width, height);
   context.fillStyle = hatch(context, alpha(palette.fault, 0.4), 9, 1.2, frame.pixelRatio);
   context.fillRect(seen.x, y, width, height);
-  drawGapWords(frame, row, seen, 'down', palette.faultText);
+  drawGapWords(frame, row, seen, t`down`, palette.faultText);
   context.strokeStyle = palette.fault;
   context.lineWidth = 2.5;
   cross(context, Math.max(seen.x, 8), row.center, 6);
@@ -142,7 +143,7 @@ function drawLeaderWords(frame: Frame, row: Row, span: RoleSpan): void {
   const start = Math.max(0, seen.x) + 8;
   const room = Math.min(frame.width, seen.x + seen.width) - start - 6;
   const wordsFont = font(11, 700);
-  const long = `leader \u00b7 term ${span.term}`;
+  const long = t`leader \u00b7 term ${span.term}`;
   const measure = (text: string): number => textWidth(context, wordsFont, text);
   const text = measure(long) <= room ? long : measure(String(span.term)) <= room ? String(span.term) : '';
   if (fitText(text, room, measure) === '' && text === '') return;

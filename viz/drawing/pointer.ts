@@ -7,6 +7,7 @@ import { spanAt } from '../model/members.ts';
 import { messagesTouching } from '../model/messages.ts';
 import { firstEndingAfter, type Operation } from '../model/operations.ts';
 import { rareSorts } from '../model/rare.ts';
+import { translated } from '../model/text.ts';
 import { lowerBound, type TimeIndex } from '../model/trace.ts';
 import { syncNear } from './disk.ts';
 import { h } from './dom.ts';
@@ -56,7 +57,7 @@ function local(overlay: Element, event: MouseEvent): { readonly x: number; reado
 function pickedWords(session: Session, picked: Picked): string {
   const { model } = session;
   if (picked.kind === 'operation') return operationSentence(model, picked.operation.id);
-  if (picked.kind === 'flag') return picked.flag.words;
+  if (picked.kind === 'flag') return translated(picked.flag.words);
   if (picked.kind === 'span')
     return spanSentence(model, picked.lane, picked.atNs, laneName(model, picked.lane));
   return eventSentence(model, picked.event);

@@ -9,6 +9,7 @@
  * It has no memory: any moment can be drawn after any other. Who moves through time: panels/stage.ts.
  */
 import { range, select, type Selection } from 'd3';
+import { durationText } from '../../sim/faults/fault.ts';
 import { argument, Kind, roleNames } from '../../sim/trace/kinds.ts';
 import type { Lane } from '../../sim/trace/run_info.ts';
 import { raftLogAt } from '../model/disk.ts';
@@ -16,6 +17,7 @@ import { memberStateAt, Role } from '../model/members.ts';
 import { Group, messageChip, messagesTouching, Outcome, typeOf, visibleEndNs } from '../model/messages.ts';
 import { firstEndingAfter, type Operation, Status } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
+import { later, t, translated } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 import { alpha, groupColor, inkOn, type Palette, termColor } from './theme.ts';
 
@@ -76,7 +78,7 @@ export function plainCall({ words }: Operation): string {
 
 /** What it has heard. */
 export function plainAnswer({ status, words, result }: Operation): string {
-  if (status !== Status.ok) return 'no answer';
+  if (status !== Status.ok) return later('no answer');
   return words.startsWith('get ') ? `${words.slice('get '.length)} ${result}` : result;
 }
 
@@ -85,6 +87,8 @@ interface RingView {
   /** The logs lie below the ring. */
   readonly isUpright: boolean;
   readonly plain: Plain | null;
+  /** False where there is no room for them. */
+  readonly hasLogs?: boolean;
 }
 
 export class Ring {
@@ -97,6 +101,8 @@ export class Ring {
   private readonly machines: readonly Lane[];
   private readonly clients: readonly Lane[];
   private readonly radius: number;
+  /** Of few enough members that their logs and timers can be seen. */
+  private readonly isRaft: boolean;
   private readonly logsAt: Point | null;
   private readonly texts: Attributes[] = [];
 
@@ -104,7 +110,7 @@ export class Ring {
     element: SVGSVGElement,
     model: RunModel,
     atNs: number,
-    { palette, isUpright, plain }: RingView,
+    { palette, isUpright, plain, hasLogs: hasRoom = true }: RingView,
   ) {
     const { members, clients, info } = model;
     const hasPrograms = info.options.programs === true;
@@ -117,11 +123,9 @@ export class Ring {
     this.clients = hasPrograms ? [] : clients.slice(0, clientsShown);
     const { length } = this.machines;
     this.radius = Math.min(plain === null ? 54 : 72, 440 / length + 2);
-    const hasLogs =
-      plain === null &&
-      (info.messageTypes === undefined || hasPrograms) &&
-      members.length > 0 &&
-      members.length <= detailedMax;
+    this.isRaft =
+      (info.messageTypes === undefined || hasPrograms) && members.length > 0 && members.length <= detailedMax;
+    const hasLogs = this.isRaft && hasRoom && plain === null;
     this.logsAt = !hasLogs ? null : isUpright ? { x: 130, y: 730 } : { x: 740, y: 320 - 28 * members.length };
     const size = !hasLogs ? [640, 680] : isUpright ? [640, 790 + 56 * members.length] : [1210, 680];
     this.root.attr('viewBox', plain === null ? `0 0 ${size.join(' ')}` : '-10 -20 660 720');
@@ -191,7 +195,12 @@ export class Ring {
           this.placeOf(two.id),
           sideOf(one.id) !== sideOf(two.id),
         ];
+        const delayNs = this.delayOf(one.id, two.id);
+        if (delayNs > 0)
+          this.write(durationText(delayNs), (from.x + to.x) / 2, (from.y + to.y) / 2 + 22, 18, palette.muted);
         return {
+          'data-link': `${one.id} ${two.id}`,
+          'stroke-width': delayNs > 0 ? 10 : 3,
           x1: from.x,
           y1: from.y,
           x2: to.x,
@@ -202,6 +211,23 @@ export class Ring {
       }),
     );
     this.layer('links', 'line', links);
+    // A line is too thin for a finger.
+    const grips = links.map((link) => ({
+      ...link,
+      stroke: alpha(palette.background, 0),
+      'stroke-width': 30,
+      'stroke-dasharray': 'none',
+    }));
+    this.layer('grips', 'line', this.plain === null ? grips : []);
+  }
+
+  /** What a link was given as its own least delay; 0 for none. */
+  private delayOf(from: number, to: number): number {
+    const last = this.model.info.interventions.findLast(
+      (each) =>
+        each.kind === 'link' && each.atNs <= this.atNs && each.from.includes(from) && each.to.includes(to),
+    );
+    return last?.kind === 'link' ? (last.settings.delayMinNs ?? 0) : 0;
   }
 
   private drawMessages(): void {
@@ -238,7 +264,7 @@ export class Ring {
       const hasWords =
         this.plain === null ? group !== Group.heartbeat && group !== Group.client : group === Group.vote;
       if (hasWords && rows.length <= 12 && share > 0.15 && share < 0.85)
-        this.write(messageChip(trace, messages, row).replace(/ term.*/, ''), cx, cy - 24, 18);
+        this.write(messageChip(trace, messages, row).replace(/(?<=[?\uff1f]).*/, ''), cx, cy - 24, 18);
       const opacity = outcome === Outcome.dropped ? 1 - share * share : 1;
       return {
         cx,
@@ -276,7 +302,7 @@ export class Ring {
       const color = state === 'down' ? palette.fault : isAway ? palette.faint : own;
       const ink = state === 'leader' ? inkOn(color) : state === 'down' ? palette.faultText : palette.ink;
       const label = this.label(machine, state, term, ink);
-      if ((this.logsAt !== null || plain !== null) && /follower|andidate/.test(state)) {
+      if (this.isRaft && /follower|andidate/.test(state)) {
         timers.push({
           cx,
           cy,
@@ -309,8 +335,9 @@ export class Ring {
   private label({ id, name }: Lane, state: string, term: number, ink: string): string {
     const { model, plain, atNs } = this;
     const { x, y } = this.placeOf(id);
-    const words = state === 'preCandidate' ? 'pre-vote' : state === 'down' && plain !== null ? 'dead' : state;
-    const termWords = term === 0 ? '' : `term ${term}`;
+    const own: Record<string, string> = { preCandidate: t`pre-vote`, off: t`off`, runs: t`running` };
+    const words = state === 'down' && plain !== null ? t`dead` : (own[state] ?? translated(state));
+    const termWords = term === 0 ? '' : t`term ${term}`;
     const copy = plain === null ? '' : copyAt(model, id, lowerBound(model.trace.timesNs, atNs + 1) - 1);
     if (this.machines.length > detailedMax) this.write(String(id), x, y, this.radius, ink, 700);
     else if (plain === null) {
@@ -369,7 +396,7 @@ export class Ring {
       const next = firstEndingAfter(rows, operations.columns.endNs, atNs);
       const [row, last] = [rows[next], rows[next - 1]];
       const call = row === undefined || operations.at(row).startNs > atNs ? null : operations.at(row);
-      const words = call === null ? '' : this.plain === null ? call.words : plainCall(call);
+      const words = call === null ? '' : this.plain === null ? call.words : translated(plainCall(call));
       const color = groupColor(palette, Group.client);
       this.write(name, x, y, 18, words === '' ? palette.ink : inkOn(color), 700);
       this.write(
@@ -379,7 +406,13 @@ export class Ring {
         this.plain === null ? 16 : 26,
       );
       if (this.plain !== null && words === '' && last !== undefined)
-        this.write(`heard: ${plainAnswer(operations.at(last))}`, x, y + 44, 26, palette.muted);
+        this.write(t`heard: ${translated(plainAnswer(operations.at(last)))}`, x, y + 44, 26, palette.muted);
+      const watched = this.model.rare.get(id)?.watched;
+      const news = watched?.refs
+        .subarray(0, lowerBound(watched.timesNs, atNs + 1))
+        .findLast((event) => this.model.trace.arg(event, 2) > 0);
+      if (words === '' && news !== undefined)
+        this.write(t`heard of revision ${this.model.trace.arg(news, 1)}`, x, y + 36, 16, palette.muted);
       return {
         x: x - 28,
         y: y - 18,
@@ -402,9 +435,9 @@ export class Ring {
     const [xOf, yOf] = [(slot: number) => logsAt.x + 56 * slot, (row: number) => logsAt.y + 56 * row];
     for (const slot of range(slots))
       this.write(String(first + slot), xOf(slot) + 24, logsAt.y - 20, 16, palette.muted);
-    this.write('log', logsAt.x - 34, logsAt.y - 20, 16, palette.muted);
+    this.write(t`log`, logsAt.x - 34, logsAt.y - 20, 16, palette.muted);
     this.write(
-      'dashed: written \u00b7 solid: on disk \u00b7 filled: committed',
+      t`dashed: written \u00b7 solid: on disk \u00b7 filled: committed`,
       xOf(slots / 2) - 20,
       yOf(logs.length) + 22,
       17,

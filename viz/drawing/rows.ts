@@ -6,6 +6,7 @@ import type { Lane } from '../../sim/trace/run_info.ts';
 import { Role } from '../model/members.ts';
 import { type KeyTrack, keyTracks, pack } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
+import { t } from '../model/text.ts';
 import { type WatchTrack, watchTracks } from '../model/watches.ts';
 
 /** Where a lane lies, in CSS pixels from the top of the lanes' area before scrolling. */
@@ -140,7 +141,7 @@ function byWatch(model: RunModel): LowerLane[] {
     const watches = tracks.filter(({ lane }) => lane === id);
     return watches.length === 0
       ? []
-      : [{ lane: { id: firstWatchId - i, kind: 'client' as const, name: `${name} watches` }, watches }];
+      : [{ lane: { id: firstWatchId - i, kind: 'client' as const, name: t`${name} watches` }, watches }];
   });
 }
 

@@ -8,7 +8,7 @@ import { spanAt } from '../model/members.ts';
 import { messagesTouching } from '../model/messages.ts';
 import { noteLane } from '../model/notes.ts';
 import type { Operation } from '../model/operations.ts';
-import { plainName, tickText } from '../model/text.ts';
+import { plainName, t, tickText, translated } from '../model/text.ts';
 import { turn } from '../model/load_protocol.ts';
 import { h, svg } from './dom.ts';
 import { densityAbove, detailFor, type Frame, tracesAbove, xOf } from './frame.ts';
@@ -52,7 +52,7 @@ export class Timeline {
       class: 'stage',
       tabindex: 0,
       role: 'application',
-      'aria-label': 'Timeline. Arrow keys move, plus and minus zoom, question mark lists all keys.',
+      'aria-label': t`Timeline. Arrow keys move, plus and minus zoom, question mark lists all keys.`,
     });
     stage.append(axisSvg, this.canvas, this.overlay);
     this.element = h('div', { class: 'timeline' }, this.gutter, stage);
@@ -367,7 +367,7 @@ function drawGutter(gutter: HTMLElement, frame: Frame, atNs: number, session: Se
     let label = known.get(row.lane.id);
     if (label === undefined) {
       const state = h('span', { class: 'lane-state' });
-      const name = row.lane.kind === 'world' ? 'faults' : row.lane.name;
+      const name = row.lane.kind === 'world' ? t`faults` : row.lane.name;
       const element = h(
         'div',
         { class: `lane-label ${row.lane.kind}`, 'data-lane': row.lane.id },
@@ -406,8 +406,8 @@ export function stateText(row: Row, atNs: number, session: Session): string {
   const gap = life.gaps.find(
     ({ startNs, endNs }) => startNs <= atNs && (endNs > atNs || endNs >= durationNs),
   );
-  if (gap !== undefined) return gap.kind;
+  if (gap !== undefined) return translated(gap.kind);
   const span = spanAt(life.roles, Math.min(atNs, durationNs - 1));
   if (span === undefined) return '';
-  return `${plainName(roleNames[span.role] ?? '')} t${span.term}`;
+  return `${translated(plainName(roleNames[span.role] ?? ''))} t${span.term}`;
 }

@@ -1,5 +1,6 @@
 /** What each watch of a client heard, as steps of the revision over time. What it shows: model/watches.ts. */
 import { Group } from '../model/messages.ts';
+import { later, translated } from '../model/text.ts';
 import type { WatchTrack } from '../model/watches.ts';
 import { font, type Frame, xOf } from './frame.ts';
 import { cross, textWidth } from './pen.ts';
@@ -48,7 +49,7 @@ function drawTrack(frame: Frame, row: Row, { points }: WatchTrack, topRevision: 
   context.stroke();
 }
 
-const words = { gap: 'gap', duplicate: 'again', backward: 'back' } as const;
+const words = { gap: later('gap'), duplicate: later('again'), backward: later('back') } as const;
 
 function drawFlaws(frame: Frame, row: Row, { points }: WatchTrack, topRevision: number): void {
   const { context, palette } = frame;
@@ -65,7 +66,7 @@ function drawFlaws(frame: Frame, row: Row, { points }: WatchTrack, topRevision: 
     context.lineWidth = 2;
     cross(context, x, y, 3.5);
     if (x < free) continue;
-    const text = words[flaw];
+    const text = translated(words[flaw]);
     free = x + 10 + textWidth(context, wordsFont, text);
     context.font = wordsFont;
     context.fillStyle = palette.faultText;

@@ -1,5 +1,6 @@
 /** Lessons on what clients are promised: a read, a lease, and room to write. */
 import type { RunModel } from '../model/run_model.ts';
+import { t, translated } from '../model/text.ts';
 import {
   begins,
   between,
@@ -58,7 +59,7 @@ export const readIndex: Lesson = {
       },
       reveal: stale,
       answer: ({ run, at, shown }) =>
-        `${operationOf(run, shown)?.words ?? ''} ${operationOf(run, shown)?.result ?? ''}, ${between(run, at, shown)} after the cut, quick as ever. Nothing about the answer shows that it is old.`,
+        t`${operationOf(run, shown)?.words ?? ''} ${operationOf(run, shown)?.result ?? ''}, ${between(run, at, shown)} after the cut, as quick as always. Nothing about the answer shows that it is old.`,
       assert: {
         says: 'The read was answered “ok”, and no order of the operations explains it.',
         holds: ({ run, shown }) =>
@@ -70,7 +71,7 @@ export const readIndex: Lesson = {
       waits: 'another read',
       when: begins(isRead),
       camera: { beforeMs: 30, afterMs: 25 },
-      text: ({ run }) => `The checker says: ${violationLines(run)}.`,
+      text: ({ run }) => t`The checker says: ${translated(violationLines(run))}.`,
       question: {
         ask: 'Had the read begun before that write was acknowledged, would the old value be right?',
         choices: [
@@ -102,7 +103,7 @@ export const readIndex: Lesson = {
       when: sent('MsgReadIndex'),
       camera: { beforeMs: 4, afterMs: 4 },
       text: ({ run, at }) =>
-        `The same story without the mistake. ${who(run, at)} has been asked for x, and asks the leader: up to which index must I have applied to answer this?`,
+        t`The same story without the mistake. ${who(run, at)} has been asked for x, and asks the leader: up to which index must I have applied to answer this?`,
       question: {
         ask: 'May the leader answer that at once?',
         choices: [
@@ -114,7 +115,7 @@ export const readIndex: Lesson = {
       },
       reveal: delivered('MsgReadIndexResp'),
       answer: ({ run, at, shown }) =>
-        `A round of heartbeats: if a majority still follows it, nobody else can have committed anything that it does not know. ${between(run, at, shown)} and no write to any disk. Then the member waits until it has applied that far, and answers.`,
+        t`A round of heartbeats: if a majority still follows it, nobody else can have committed anything that it does not know. ${between(run, at, shown)} and no write to any disk. Then the member waits until it has applied that far, and answers.`,
       assert: {
         says: 'Between the question and its answer somebody confirmed the leader.',
         holds: ({ run, at, shown }) => count(run, delivered('MsgHeartbeatResp'), at, shown) > 0,
@@ -134,7 +135,7 @@ export const readIndex: Lesson = {
       },
       reveal: itsReturn,
       answer: ({ run, shown }) =>
-        `Nothing (${operationOf(run, shown)?.result ?? ''}): who can’t know does not say. The client may ask another member. This is what “consistent” costs in a partition, and etcd takes the price; who wants the quick old answer can ask for it (serializable).`,
+        t`Nothing (${translated(operationOf(run, shown)?.result ?? '')}): who can’t know does not say. The client may ask another member. This is what “consistent” costs in a partition, and etcd pays this price. Whoever wants the quick old answer can ask for it (serializable).`,
       assert: {
         says: 'It was not answered with a value, and every guarantee held.',
         holds: ({ run, at, shown }) =>
@@ -206,7 +207,7 @@ export const leaseExpiry: Lesson = {
       },
       reveal: hearsOfIt,
       answer: ({ run, shown }) =>
-        `The leader counts. ${between(run, lastRenewal(run), shown)} after the last renewal c2 hears that the key is gone: the lease’s end went through the log, so every member deleted the key at the same revision.`,
+        t`The leader counts. ${between(run, lastRenewal(run), shown)} after the last renewal c2 hears that the key is gone: the lease’s end went through the log, so every member deleted the key at the same revision.`,
       assert: {
         says: 'The key went more than 2 s after the last renewal, and less than 4 s.',
         holds: ({ run, shown }) => {
@@ -232,7 +233,7 @@ export const leaseExpiry: Lesson = {
       },
       reveal: returns(({ words: text }) => text.startsWith('put lock = held by c2')),
       answer:
-        'Silence is an answer. Its last renewal came back as unknown; a client that goes on working on the strength of its lease then works beside the next holder. What is written under a lock should name the lock’s revision, so that late writes can be refused.',
+        'Silence is an answer. Its last renewal came back as unknown; a client that goes on working because it trusts its lease then works beside the next holder. What is written under a lock should name the lock’s revision, so that late writes can be refused.',
       assert: {
         says: 'c2 has the key, and c1’s last attempt to renew was not answered.',
         holds: ({ run, shown }) => {
@@ -283,7 +284,7 @@ export const quotaAlarm: Lesson = {
       },
       reveal: refused,
       answer: ({ run, at, shown }) =>
-        `After ${count(run, stored, at - 1, shown)} writes: “${operationOf(run, shown)?.result ?? ''}”. The history is there so that watches can go on and reads can look back. Somebody must say how far back is enough.`,
+        t`After ${count(run, stored, at - 1, shown)} writes: “${translated(operationOf(run, shown)?.result ?? '')}”. The history is there so that watches can go on and reads can look back. Somebody must say how far back is enough.`,
       assert: {
         says: 'More was written than the quota has room for, all of it to forty keys.',
         holds: ({ run, at, shown }) => count(run, stored, at - 1, shown) > 41,
@@ -352,7 +353,7 @@ export const quotaAlarm: Lesson = {
       },
       reveal: stored,
       answer: ({ run, at, shown }) =>
-        `The alarm is part of the replicated state and stays until somebody takes it back. ${between(run, at, shown)} later it is, and the next put is stored.`,
+        t`The alarm is part of the replicated state and stays until somebody takes it back. ${between(run, at, shown)} later it is, and the next put is stored.`,
       assert: {
         says: 'No put was stored between the refusal and the end of the alarm.',
         holds: ({ run, shown }) => {

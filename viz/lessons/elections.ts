@@ -1,5 +1,6 @@
 /** Lessons on who leads: an election, one that nobody wins, and one that should not have begun. */
 import type { RunModel } from '../model/run_model.ts';
+import { t } from '../model/text.ts';
 import {
   arg,
   becomes,
@@ -33,13 +34,13 @@ export const election: Lesson = {
   steps: [
     {
       title: 'A timer runs out',
-      waits: 'somebody’s patience to end',
+      waits: 'the first timer to end',
       when: becomes('preCandidate'),
       camera: { beforeMs: 400, afterMs: 20 },
       text: ({ run, at }) =>
-        `Three members have started. Each waits for a leader to speak, 1 to 2 seconds, drawn at random. Nobody speaks. The first whose time is up is ${who(run, at)}.`,
+        t`Three members have started. Each waits for a leader to speak, 1 to 2 seconds, drawn at random. Nobody speaks. The first whose time is up is ${who(run, at)}.`,
       question: {
-        ask: ({ run, at }) => `What does ${who(run, at)} do first?`,
+        ask: ({ run, at }) => t`What does ${who(run, at)} do first?`,
         choices: [
           'It raises its term and votes for itself',
           'It asks the others whether they would vote for it, and raises nothing yet',
@@ -49,7 +50,7 @@ export const election: Lesson = {
       },
       reveal: delivered('MsgPreVoteResp'),
       answer: ({ run, at }) =>
-        `${who(run, at)} asks first (dashed lines: pre-votes). Its term stays as it was; somebody who merely lost the connection does no harm that way. The others would vote for it, for they hear no leader either.`,
+        t`${who(run, at)} asks first: these are pre-votes. Its term stays as it was; somebody who merely lost the connection does no harm that way. The others would vote for it, for they hear no leader either.`,
       assert: {
         says: 'No member’s term rose while it asked.',
         holds: ({ run, at, shown }) =>
@@ -67,7 +68,7 @@ export const election: Lesson = {
       when: becomes('candidate'),
       camera: { beforeMs: 25, afterMs: 6 },
       text: ({ run, at }) =>
-        `Now ${who(run, at)} raises the term to ${arg(run, at, 'role', 'term')}, votes for itself, writes both to its disk, and only then asks for votes.`,
+        t`Now ${who(run, at)} raises the term to ${arg(run, at, 'role', 'term')}, votes for itself, writes both to its disk, and only then asks for votes.`,
       question: {
         ask: 'There are three members. How many votes must it have, its own included?',
         choices: ['All three', 'Two', 'One is enough if nobody else stands'],
@@ -75,7 +76,7 @@ export const election: Lesson = {
       },
       reveal: becomes('leader'),
       answer: ({ run, shown }) =>
-        `The first vote of another makes two of three: ${who(run, shown)} leads, and does not wait for the third. Two majorities always have a member in common, and nobody votes twice in a term: so a term has one leader at most.`,
+        t`The first vote of another makes two of three: ${who(run, shown)} leads, and does not wait for the third. Two majorities always have a member in common, and nobody votes twice in a term: so a term has one leader at most.`,
       assert: {
         says: 'It leads with the first vote that came back.',
         holds: ({ run, at, shown }) =>
@@ -88,7 +89,7 @@ export const election: Lesson = {
       when: event('crash'),
       camera: { beforeMs: 300, afterMs: 150 },
       text: ({ run, at }) =>
-        `${who(run, at)} is gone, in the middle of its work. Its heartbeats (thin and grey) stop.`,
+        t`${who(run, at)} is gone, in the middle of its work. Its heartbeats (small and grey) stop.`,
       question: {
         ask: 'When do the others act?',
         choices: [
@@ -100,7 +101,7 @@ export const election: Lesson = {
       },
       reveal: becomes('preCandidate'),
       answer: ({ run, at, shown }) =>
-        `${between(run, at, shown)} later ${who(run, shown)} has heard nothing for its whole timeout, and asks. Until then nobody can write: this is the price of a crash.`,
+        t`${between(run, at, shown)} later ${who(run, shown)} has heard nothing for its whole timeout, and asks. Until then nobody can write: this is the price of a crash.`,
       assert: {
         says: 'Between the crash and the first question lies an election timeout: about 1 to 2 s.',
         holds: ({ run, at, shown }) => {
@@ -115,7 +116,7 @@ export const election: Lesson = {
       when: event('boot'),
       camera: { beforeMs: 200, afterMs: 60 },
       text: ({ run, at }) =>
-        `There is a new leader in a higher term. ${who(run, at)} starts again with what its disk has: the log, and that it was in term 2.`,
+        t`There is a new leader in a higher term. ${who(run, at)} starts again with what its disk has: the log, and that it was in term 2.`,
       question: {
         ask: 'What is it now?',
         choices: [
@@ -127,7 +128,7 @@ export const election: Lesson = {
       },
       reveal: onItsLane(becomes('follower', (run, at) => arg(run, at, 'role', 'leader') > 0)),
       answer: ({ run, shown }) =>
-        `Everybody starts as a follower. The first message of a higher term, ${arg(run, shown, 'role', 'term')}, tells ${who(run, shown)} that the world went on, and it follows.`,
+        t`Everybody starts as a follower. The first message of a higher term, ${arg(run, shown, 'role', 'term')}, tells ${who(run, shown)} that there is a newer leader, and it follows.`,
       assert: {
         says: 'It follows in a higher term than the one it led in.',
         holds: ({ run, at, shown }) =>
@@ -135,7 +136,7 @@ export const election: Lesson = {
       },
     },
   ],
-  end: 'One leader a term, chosen by a majority; patience drawn at random; whoever hears of a higher term gives way.',
+  end: 'One leader a term, chosen by a majority; timers drawn at random; whoever hears of a higher term gives way.',
 };
 
 // --- split vote
@@ -194,7 +195,7 @@ export const splitVote: Lesson = {
       },
       reveal: becomes('follower'),
       answer: ({ run, shown }) =>
-        `All requests are refused. ${who(run, shown)} sees that it can’t win any more and gives up; the term ends without a leader. That costs time, and no more: nobody was told anything wrong.`,
+        t`All requests are refused. ${who(run, shown)} sees that it can’t win any more and gives up; the term ends without a leader. That costs time, and no more: nobody was told anything wrong.`,
       assert: {
         says: 'Nobody led between the crash and now.',
         holds: ({ run, shown }) => {
@@ -209,7 +210,7 @@ export const splitVote: Lesson = {
       when: becomes('preCandidate'),
       camera: { beforeMs: 300, afterMs: 30 },
       text: ({ run, at }) =>
-        `Some time later ${who(run, at)} tries again. Nothing about the network has changed.`,
+        t`Some time later ${who(run, at)} tries again. Nothing about the network has changed.`,
       question: {
         ask: 'Why should it go better this time?',
         choices: [
@@ -221,7 +222,7 @@ export const splitVote: Lesson = {
       },
       reveal: becomes('leader'),
       answer: ({ run, at, shown }) =>
-        `The others still had time left. It asked, was elected and leads ${between(run, at, shown)} later. Ties are broken by chance: the wider the timeouts are spread, compared with the network’s delay, the rarer they are.`,
+        t`The others still had time left. It asked, was elected and leads ${between(run, at, shown)} later. Ties are broken by chance: the wider the timeouts are spread, compared with the network’s delay, the rarer they are.`,
       assert: {
         says: 'In the term that was won only one stood.',
         holds: (scene) =>
@@ -267,9 +268,9 @@ export const preVote: Lesson = {
       when: done('cut'),
       camera: { beforeMs: 400, afterMs: 400 },
       text: ({ run }) =>
-        `Two clusters, one story: above without PreVote, below with it. In both, ${nameOf(run, away(run))} is cut off from the other two for 5 s. The leader is on the other side, and has its majority.`,
+        t`Two clusters, one story: the first without PreVote, the second with it. In both, ${nameOf(run, away(run))} is cut off from the other two for 5 s. The leader is on the other side, and has its majority.`,
       question: {
-        ask: ({ run }) => `Above: what does ${nameOf(run, away(run))} do?`,
+        ask: ({ run }) => t`Without PreVote: what does ${nameOf(run, away(run))} do?`,
         choices: [
           'It waits quietly',
           'It stands for election at every timeout, and raises its term each time',
@@ -279,7 +280,7 @@ export const preVote: Lesson = {
       },
       reveal: thereafter(awayStands, thereafter(awayStands, awayStands)),
       answer: ({ run, at, shown }) =>
-        `Again and again. It was in term ${termOf(run, away(run), at)}; now it is in term ${arg(run, shown, 'role', 'term')}. The others know nothing of it.`,
+        t`Again and again. It was in term ${termOf(run, away(run), at)}; now it is in term ${arg(run, shown, 'role', 'term')}. The others know nothing of it.`,
       assert: {
         says: 'Its term rose by three, while the leader’s did not move.',
         holds: ({ run, at, shown }) => {
@@ -294,20 +295,20 @@ export const preVote: Lesson = {
     {
       title: 'With PreVote: alone',
       run: 1,
-      waits: 'the first timeout below',
+      waits: 'the first timeout in the second cluster',
       when: onAway(becomes('preCandidate')),
       camera: { beforeMs: 1800, afterMs: 1200 },
       text: ({ run, at }) =>
-        `Below, ${who(run, at)} asks first whether the others would vote for it. Nobody answers: the questions end at crosses.`,
+        t`With PreVote, ${who(run, at)} asks first whether the others would vote for it. Nobody answers: the questions are lost.`,
       question: {
         ask: 'What is its term when the cut heals?',
-        choices: ['As high as above', 'The same as before the cut', 'None'],
+        choices: ['As high as without PreVote', 'The same as before the cut', 'None'],
         right: 1,
       },
       reveal: done('heal'),
       answer: 'The same. Without a majority that says yes it raises nothing, however long it is alone.',
       assert: {
-        says: 'No role below changed its term between the cut and its end.',
+        says: 'With PreVote no member changed its term between the cut and its end.',
         holds: ({ run, at, shown }) =>
           count(
             run,
@@ -319,13 +320,13 @@ export const preVote: Lesson = {
     },
     {
       title: 'Without PreVote: back',
-      waits: 'the cut to heal, above',
+      waits: 'the cut to heal in the first cluster',
       when: done('heal'),
       camera: { beforeMs: 500, afterMs: 40 },
       text: ({ run, at }) =>
-        `The cut heals. Above, ${nameOf(run, away(run))} hears a heartbeat of term ${termOf(run, reachableLeader(run, at), at)}, lower than its own.`,
+        t`The cut heals. Without PreVote, ${nameOf(run, away(run))} hears a heartbeat of term ${termOf(run, reachableLeader(run, at), at)}, lower than its own.`,
       question: {
-        ask: 'What happens above?',
+        ask: 'What happens then?',
         choices: [
           'It follows the leader: that one has the majority',
           'It tells the leader of its higher term, and the leader must step down',
@@ -335,7 +336,7 @@ export const preVote: Lesson = {
       },
       reveal: becomes('follower', (run, at) => laneOf(run, at) !== away(run)),
       answer: ({ run, shown }) =>
-        `${who(run, shown)} hears of a higher term and steps down at once: such is the rule. A healthy leader is gone because of somebody who could not even be heard, and everybody waits for an election.`,
+        t`${who(run, shown)} hears of a higher term and steps down at once: such is the rule. A healthy leader is gone because of somebody who could not even be heard, and everybody waits for an election.`,
       assert: {
         says: 'The one who stepped down led until then.',
         holds: ({ run, at, shown }) => laneOf(run, shown) === reachableLeader(run, at),
@@ -344,10 +345,10 @@ export const preVote: Lesson = {
     {
       title: 'With PreVote: back',
       run: 1,
-      waits: 'the follower to be back, below',
+      waits: 'the follower to be back in the second cluster',
       when: event('deliver', (run, at) => laneOf(run, at) === away(run)),
       camera: { beforeMs: 500, afterMs: 600 },
-      text: ({ run }) => `Below, ${nameOf(run, away(run))} is in the same term as its leader.`,
+      text: ({ run }) => t`With PreVote, ${nameOf(run, away(run))} is in the same term as its leader.`,
       question: {
         ask: 'And now?',
         choices: ['An election, too', 'It follows, and nothing else happens', 'It must be started again'],
@@ -355,9 +356,9 @@ export const preVote: Lesson = {
       },
       reveal: thereafter(onItsLane(becomes('follower')), returnsLater(2500)),
       answer: ({ run, at, shown }) =>
-        `It follows with the first message, and its leader never notices. Compare the next ${between(run, at, shown)}: below the writes go on; above a leader is gone, and its writers wait.`,
+        t`It follows with the first message, and its leader never notices. Compare the next ${between(run, at, shown)}: with PreVote the writes go on; without it a leader is gone, and its writers wait.`,
       assert: {
-        says: 'Below the leader stayed and puts were answered; above the leader stepped down.',
+        says: 'With PreVote the leader stayed and puts were answered; without it the leader stepped down.',
         holds: (scene) => {
           const { run, at, shown } = scene;
           const answered = returns(({ status, kind }) => status === 0 && kind === 0);
@@ -370,7 +371,7 @@ export const preVote: Lesson = {
       },
     },
   ],
-  end: 'A term is a loud word: everybody who hears a higher one obeys. PreVote makes sure that only those say it who could win (Raft thesis, 9.6).',
+  end: 'Everybody who hears a higher term obeys it. PreVote makes sure that only those raise the term who could win (Raft thesis, 9.6).',
 };
 
 /** The leader that the others have: the one who was cut off does not count. */

@@ -7,6 +7,7 @@ import { copyAt, plainCall } from '../drawing/ring.ts';
 import { Role } from '../model/members.ts';
 import { Status } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
+import { t } from '../model/text.ts';
 import {
   arg,
   becomes,
@@ -62,7 +63,7 @@ function cutOff(run: RunModel): readonly number[] {
 
 const away = (run: RunModel): number => cutOff(run)[0] ?? 0;
 const names = (run: RunModel, lanes: readonly number[]): string =>
-  lanes.map((lane) => nameOf(run, lane)).join(' and ');
+  lanes.map((lane) => nameOf(run, lane)).reduce((before, name) => t`${before} and ${name}`);
 const alive = (run: RunModel, at: number): number =>
   run.members.filter(({ id }) => stateOf(run, id, at).gap?.kind !== 'down').length;
 const termOf = (run: RunModel, lane: number, at: number): number => stateOf(run, lane, at).role?.term ?? 0;
@@ -103,15 +104,15 @@ const agree: Lesson = {
       when: asks('put x = 2'),
       camera: { ...camera, beforeMs: 700 },
       text: ({ run }) =>
-        `The lines are the *network*, on which messages travel. It can break: ${names(run, cutOff(run))} is *cut off* from the other two. It still runs, but their messages do not reach it. Now c1 asks: put x = 2.`,
+        t`The lines are the *network*, on which messages travel. It can break: ${names(run, cutOff(run))} is *cut off* from the other two. It still runs, but their messages do not reach it. Now c1 asks: put x = 2.`,
       question: {
-        ask: ({ run }) => `What will the copy of ${nameOf(run, away(run))} say?`,
+        ask: ({ run }) => t`What will the copy of ${nameOf(run, away(run))} say?`,
         choices: ['x = 1', 'x = 2', 'Nothing: it forgets x'],
         right: 0,
       },
       reveal: answeredAnd(copied(2, 2)),
       answer: ({ run }) =>
-        `Two copies say 2, and c1 has heard “done”. But ${nameOf(run, away(run))} still says 1, and does not know that this is old.`,
+        t`Two copies say 2, and c1 has heard “done”. But ${nameOf(run, away(run))} still says 1, and does not know that this is old.`,
       assert: {
         says: 'The client heard “done”. Two machines have 2; the one that is cut off has 1.',
         holds: ({ run, at, shown }) =>
@@ -126,7 +127,7 @@ const agree: Lesson = {
       when: asks('get x, quickly'),
       camera,
       text: ({ run }) =>
-        `A second client, c2, can still reach ${nameOf(run, away(run))}. It asks: *get* x, which means “tell me x”. It adds: “quickly, do not ask the others”.`,
+        t`A second client, c2, can still reach ${nameOf(run, away(run))}. It asks: *get* x, which means “tell me x”. It adds: “quickly, do not ask the others”.`,
       question: { ask: 'What does c2 hear?', choices: ['x = 2', 'x = 1', 'No answer'], right: 1 },
       reveal: itsReturn,
       answer:
@@ -146,11 +147,11 @@ const agree: Lesson = {
       when: asks('get x'),
       camera,
       text: ({ run }) =>
-        `c2 asks ${nameOf(run, away(run))} again, this time in the usual way. Now the machine may only say what the machines *agree* on: the newest number that they have stored together.`,
+        t`c2 asks ${nameOf(run, away(run))} again, this time in the usual way. Now the machine may only say what the machines *agree* on: the newest number that they have stored together.`,
       question: { ask: 'What does c2 hear this time?', choices: ['x = 1', 'x = 2', 'No answer'], right: 2 },
       reveal: itsReturn,
       answer: ({ run }) =>
-        `${nameOf(run, away(run))} cannot reach the others, so it cannot know if its copy is the newest. It tells no number, and c2 gives up. That is not nice, but it is not wrong.`,
+        t`${nameOf(run, away(run))} cannot reach the others, so it cannot know if its copy is the newest. It tells no number, and c2 gives up. That is not nice, but it is not wrong.`,
       assert: {
         says: 'c2 asked the same machine, and heard no number.',
         holds: ({ run, at }) => who(run, at) === 'c2' && asked(run, at) === away(run) && !isAnswered(run, at),
@@ -201,7 +202,7 @@ const oneDies: Lesson = {
       when: asks('put x = 2'),
       camera: { ...camera, beforeMs: 700 },
       text: ({ run }) =>
-        `The same with three machines. All have x = 1, and ${who(run, crash(run, -1))} dies. c1 asks one of the others: put x = 2.`,
+        t`The same with three machines. All have x = 1, and ${who(run, crash(run, -1))} dies. c1 asks one of the others: put x = 2.`,
       question: {
         ask: 'What happens?',
         choices: ['They wait for the dead machine', 'The two store it', 'They refuse it'],
@@ -224,7 +225,7 @@ const oneDies: Lesson = {
       waits: 'the machine to start again',
       when: event('boot'),
       camera,
-      text: ({ run, at }) => `${who(run, at)} starts again. It has kept its old copy, x = 1.`,
+      text: ({ run, at }) => t`${who(run, at)} starts again. It has kept its old copy, x = 1.`,
       question: {
         ask: 'What will the three copies say in a moment?',
         choices: ['All say 1', 'All say 2', 'Two say 2, one says 1'],
@@ -232,7 +233,7 @@ const oneDies: Lesson = {
       },
       reveal: copied(2, 3),
       answer: ({ run, at }) =>
-        `${who(run, at)} is sent what it has missed. No client had to ask for that: the machines repair the copy themselves.`,
+        t`${who(run, at)} is sent what it has missed. No client had to ask for that: the machines repair the copy themselves.`,
       assert: {
         says: 'It came back with 1. Now all three have 2, and no client asked for anything.',
         holds: ({ run, at, shown }) =>
@@ -256,11 +257,11 @@ const leader: Lesson = {
   steps: [
     {
       title: 'Who decides?',
-      waits: 'a machine to lose its patience',
+      waits: 'the first timer to end',
       when: becomes('candidate'),
       camera: { ...camera, beforeMs: 1500 },
       text: ({ run, at }) =>
-        `If two clients put at the same time, one machine must decide which comes first: the *leader*. The others are its *followers*. At the start there is no leader. Each machine waits for a random time: the arc around it is its *timer*. The timer of ${who(run, at)} ends first. It becomes a *candidate*: it wants to lead.`,
+        t`If two clients put at the same time, one machine must decide which comes first: the *leader*. The others are its *followers*. At the start there is no leader. Each machine waits for a random time: the arc around it is its *timer*. The timer of ${who(run, at)} ends first. It becomes a *candidate*: it wants to lead.`,
       question: {
         ask: 'How does it become the leader?',
         choices: ['It was first, and that is enough', 'It asks the others', 'A client has to choose it'],
@@ -268,7 +269,7 @@ const leader: Lesson = {
       },
       reveal: becomes('leader'),
       answer: ({ run, at }) =>
-        `${who(run, at)} asks each machine for its *vote*: a yes or a no. This is an *election*. Its own yes and one more are two of three, and it leads.`,
+        t`${who(run, at)} asks each machine for its *vote*: a yes or a no. This is an *election*. Its own yes and one more are two of three, and it leads.`,
       assert: {
         says: 'Nobody led before. The first candidate leads after one vote of another machine.',
         holds: ({ run, at, shown }) =>
@@ -283,7 +284,7 @@ const leader: Lesson = {
       when: asks('put x = 1'),
       camera,
       text: ({ run, at }) =>
-        `c1 does not know who leads. It asks ${nameOf(run, asked(run, at))}, a follower: put x = 1.`,
+        t`c1 does not know who leads. It asks ${nameOf(run, asked(run, at))}, a follower: put x = 1.`,
       question: {
         ask: 'What does the follower do?',
         choices: ['It stores x and tells the others', 'It passes it to the leader', 'It starts an election'],
@@ -306,7 +307,7 @@ const leader: Lesson = {
       when: crash,
       camera: { ...camera, beforeMs: 1000 },
       text: ({ run, at }) =>
-        `Ten times a second the leader says “I am here”. These small grey dots are *heartbeats*. Each one sets a follower’s timer back to zero. Now ${who(run, at)}, the leader, dies.`,
+        t`Ten times a second the leader says “I am here”. These small grey dots are *heartbeats*. Each one sets a follower’s timer back to zero. Now ${who(run, at)}, the leader, dies.`,
       question: {
         ask: 'How do the followers find out?',
         choices: ['The leader sends a last message', 'A timer ends', 'A client tells them'],
@@ -314,7 +315,7 @@ const leader: Lesson = {
       },
       reveal: becomes('leader'),
       answer: ({ run, at, shown }) =>
-        `No heartbeat comes, so the timers run on. The timer of ${who(run, shown)} ends first, and there is a new election. After ${between(run, at, shown)} there is a leader again. No person had to help.`,
+        t`No heartbeat comes, so the timers run on. The timer of ${who(run, shown)} ends first, and there is a new election. After ${between(run, at, shown)} there is a leader again. No person had to help.`,
       assert: {
         says: 'In its last second the leader sent ten heartbeats to each follower. Then the first candidate won.',
         holds: ({ run, at, shown }) =>
@@ -347,7 +348,7 @@ const term: Lesson = {
       when: event('pause'),
       camera: { ...camera, beforeMs: 600 },
       text: ({ run, at }) =>
-        `Every election has a number, and its winner leads under that number: its *term*. ${who(run, at)} leads in term 2. Now it is cut off, and *paused*: it is not dead, but it stands still, like a laptop that was closed.`,
+        t`Every election has a number, and its winner leads under that number: its *term*. ${who(run, at)} leads in term 2. Now it is cut off, and *paused*: it is not dead, but it stands still, like a laptop that was closed.`,
       question: {
         ask: 'The others will choose a new leader. In which term?',
         choices: ['Term 1', 'Term 2', 'Term 3'],
@@ -355,7 +356,7 @@ const term: Lesson = {
       },
       reveal: becomes('leader'),
       answer: ({ run, at, shown }) =>
-        `A candidate always counts one up. ${who(run, shown)} leads in term 3, and has a new colour. ${who(run, at)} has seen nothing of this.`,
+        t`A candidate always counts one up. ${who(run, shown)} leads in term 3, and has a new colour. ${who(run, at)} has seen nothing of this.`,
       assert: {
         says: 'The paused leader is still in term 2. Another machine leads in term 3.',
         holds: ({ run, at, shown }) =>
@@ -371,19 +372,19 @@ const term: Lesson = {
       when: done('heal'),
       camera: { ...camera, beforeMs: 500 },
       text: ({ run, at }) =>
-        `${nameOf(run, away(run))} goes on, and believes that it still leads. But ${nameOf(run, leaderAt(run, at))} leads, too. Now the network is whole again. Every message between them carries the term of its sender.`,
+        t`${nameOf(run, away(run))} goes on, and believes that it still leads. But ${nameOf(run, leaderAt(run, at))} leads, too. Now the network is whole again. Every message between them carries the term of its sender.`,
       question: {
         ask: 'Who gives way?',
         choices: [
-          ({ run }) => `${nameOf(run, away(run))}, the leader of term 2`,
-          ({ run, at }) => `${nameOf(run, leaderAt(run, at))}, the leader of term 3`,
+          ({ run }) => t`${nameOf(run, away(run))}, the leader of term 2`,
+          ({ run, at }) => t`${nameOf(run, leaderAt(run, at))}, the leader of term 3`,
           'Both, and there is an election',
         ],
         right: 0,
       },
       reveal: becomes('follower'),
       answer: ({ run, shown }) =>
-        `The higher term is the newer one. ${who(run, shown)} sees a 3 in a message, knows that its own time is over, and becomes a follower.`,
+        t`The higher term is the newer one. ${who(run, shown)} sees a 3 in a message, knows that its own time is over, and becomes a follower.`,
       assert: {
         says: 'Two machines believed that they led. The one of term 2 now follows in term 3; the other still leads.',
         holds: ({ run, at, shown }) =>
@@ -437,7 +438,7 @@ const majority: Lesson = {
       when: asks('put x = 2'),
       camera,
       text: ({ run, at }) =>
-        `All five are back. Then the network breaks: ${names(run, cutOff(run))} are on one side, three machines on the other. c1 asks ${nameOf(run, asked(run, at))}, the leader: put x = 2.`,
+        t`All five are back. Then the network breaks: ${names(run, cutOff(run))} are on one side, three machines on the other. c1 asks ${nameOf(run, asked(run, at))}, the leader: put x = 2.`,
       question: {
         ask: 'Will c1 hear “done” this time?',
         choices: ['Yes: the leader decides', 'Yes: two machines have it', 'No'],
@@ -445,7 +446,7 @@ const majority: Lesson = {
       },
       reveal: answeredAnd(becomes('leader')),
       answer: ({ run, shown }) =>
-        `Two of five are no majority, so x = 2 does not count, and c1 gives up. The other three are a majority: they have chosen ${nameOf(run, leaderAt(run, shown))} as their leader.`,
+        t`Two of five are no majority, so x = 2 does not count, and c1 gives up. The other three are a majority: they have chosen ${nameOf(run, leaderAt(run, shown))} as their leader.`,
       assert: {
         says: 'The old leader’s side has two machines, and no copy says 2. The other side has a new leader.',
         holds: ({ run, at, shown }) =>

@@ -10,6 +10,7 @@ import type { Plain } from '../drawing/ring.ts';
 import { type MemberState, memberStateAt } from '../model/members.ts';
 import type { Operation } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
+import { translated } from '../model/text.ts';
 
 /** Finds an event of a run after another one; -1 if it never comes. */
 export type Find = (run: RunModel, after: number) => number;
@@ -23,7 +24,7 @@ export interface Scene {
   readonly runs: readonly RunModel[];
 }
 
-/** A text for people, or one that names the members of this run. */
+/** A text for people, or one that names the members of this run. Plain texts of a lesson are English, and translated when they are shown. */
 export type Words = string | ((scene: Scene) => string);
 
 interface LessonRun {
@@ -76,10 +77,10 @@ export interface Lesson {
   /** For beginners: it opens on a stage that shows no more than this, and without the tools of the page. */
   readonly plain?: Plain;
   readonly runs: readonly LessonRun[];
-  /** The second run is shown below the first, on the same time. */
+  /** The second run is shown with the first, on the same time. */
   readonly sideBySide?: boolean;
   readonly steps: readonly LessonStep[];
-  /** What to take home. */
+  /** What to remember. */
   readonly end: string;
 }
 
@@ -121,7 +122,7 @@ export function endsOf({ runs }: Lesson, models: readonly RunModel[], scenes: re
 }
 
 export function say(words: Words, scene: Scene): string {
-  return typeof words === 'string' ? words : words(scene);
+  return typeof words === 'string' ? translated(words) : words(scene);
 }
 
 // --- finding events

@@ -2,6 +2,7 @@
 import { messageTypeNames } from '../../sim/faults/message_types.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import type { RunModel } from '../model/run_model.ts';
+import { t, translated } from '../model/text.ts';
 import {
   arg,
   becomes,
@@ -59,7 +60,7 @@ export const replication: Lesson = {
       },
       reveal: carriesEntries,
       answer: ({ run, shown }) =>
-        `${who(run, shown)} sends at once; its own disk is one of three that must have the entry, and no more special than the others (Raft thesis, 10.2.1). The line under its lane is its fsync, still under way.`,
+        t`${who(run, shown)} sends at once; its own disk is one of three that must have the entry, and no more special than the others (Raft thesis, 10.2.1). Its own fsync is still under way.`,
       assert: {
         says: 'The append left before the leader’s disk was done.',
         holds: ({ run, shown }) => {
@@ -87,7 +88,7 @@ export const replication: Lesson = {
       },
       reveal: (run, at) => leaderCommits(run, at - 6),
       answer: ({ run, shown }) =>
-        `${who(run, shown)} counts a majority, itself included, and takes the entry for committed: every later leader will have it. Then it applies it.`,
+        t`${who(run, shown)} counts a majority, itself included, and takes the entry for committed: every later leader will have it. Then it applies it.`,
       assert: {
         says: 'One answer was enough.',
         holds: ({ run, at, shown }) =>
@@ -111,7 +112,7 @@ export const replication: Lesson = {
       },
       reveal: followerCommits,
       answer: ({ run, shown }) =>
-        `${who(run, shown)} finds the commit index in an append and applies the entry. A follower always knows a little less than its leader: that is why it can’t answer reads by itself.`,
+        t`${who(run, shown)} finds the commit index in an append and applies the entry. A follower always knows a little less than its leader: that is why it can’t answer reads by itself.`,
       assert: {
         says: 'The follower knew it after the leader, never before.',
         holds: ({ run, shown }) => {
@@ -134,7 +135,7 @@ export const replication: Lesson = {
       },
       reveal: thereafter(begins(isPut), itsReturn),
       answer: ({ run, shown }) =>
-        `It is done: two of three are a majority. The leader goes on sending to the third, and its messages end at crosses. ${who(run, shown)} notices nothing.`,
+        t`It is done: two of three are a majority. The leader goes on sending to the third, and its messages are lost. ${who(run, shown)} notices nothing.`,
       assert: {
         says: 'The put was acknowledged, and the member that is cut off does not know of it.',
         holds: ({ run, shown }) => {
@@ -163,7 +164,7 @@ export const replication: Lesson = {
         onItsLane(event('append')),
       ),
       answer: ({ run, at, shown }) =>
-        `${who(run, shown)} refuses what does not follow its last entry, and says where its log ends. The leader sends from there: ${between(run, at, shown)} after the cut healed it has what it missed.`,
+        t`${who(run, shown)} refuses what does not follow its last entry, and says where its log ends. The leader sends from there: ${between(run, at, shown)} after the cut healed it has what it missed.`,
       assert: {
         says: 'The entries came to the member that had been cut off, and after them it has all of the leader’s.',
         holds: ({ run, shown }) => {
@@ -228,15 +229,15 @@ export const fsyncLoss: Lesson = {
       when: done('disk'),
       camera: { beforeMs: 4, afterMs: 6 },
       text: ({ run }) =>
-        `The program has a mistake here (bug respond-before-fsync): members answer as soon as they have written, without waiting for the disk. The disk of n${slow(run)} now takes 0.1 s for every fsync.`,
+        t`The program has a mistake here (bug respond-before-fsync): members answer as soon as they have written, without waiting for the disk. The disk of n${slow(run)} now takes 0.1 s for every fsync.`,
       question: {
-        ask: ({ run }) => `How soon does n${slow(run)} acknowledge the next entry?`,
+        ask: ({ run }) => t`How soon does n${slow(run)} acknowledge the next entry?`,
         choices: ['After 0.1 s', 'At once, as if its disk were fast', 'Not at all'],
         right: 1,
       },
       reveal: slowAcknowledges,
       answer:
-        'At once. What it acknowledged is in its page cache only, where it looks just like on a disk: it can be read back. (Select the event: the inspector shows what a crash now would lose.)',
+        'At once. What it acknowledged is in its page cache only, where it looks just like on a disk: it can be read back. (The inspector shows what a crash now would lose.)',
       assert: {
         says: 'No fsync of it had ended between the change of its disk and its first acknowledgement.',
         holds: ({ run, at, shown }) => lastBefore(run, 'syncDone', laneOf(run, shown), shown) < at,
@@ -248,7 +249,7 @@ export const fsyncLoss: Lesson = {
       when: event('crash'),
       camera: { beforeMs: 250, afterMs: 30 },
       text: ({ run, at }) =>
-        `${who(run, at)} loses power. It had acknowledged the entries up to ${acknowledged(run, laneOf(run, at), at)}.`,
+        t`${who(run, at)} loses power. It had acknowledged the entries up to ${acknowledged(run, laneOf(run, at), at)}.`,
       question: {
         ask: 'What does it find when it starts again?',
         choices: ['All it had acknowledged', 'Only what an fsync had covered', 'Nothing: its disk is empty'],
@@ -256,7 +257,7 @@ export const fsyncLoss: Lesson = {
       },
       reveal: restarted,
       answer: ({ run, at, shown }) =>
-        `Its log has ${arg(run, shown, 'recovered', 'entries')} entries. It had said ${acknowledged(run, laneOf(run, at), at)}: everything between is forgotten, by a member on whose word the leader counted.`,
+        t`Its log has ${arg(run, shown, 'recovered', 'entries')} entries. It had said ${acknowledged(run, laneOf(run, at), at)}: everything between is forgotten, by a member that the leader relied on.`,
       assert: {
         says: 'It came back with less than it had acknowledged.',
         holds: ({ run, at, shown }) =>
@@ -280,20 +281,20 @@ export const fsyncLoss: Lesson = {
       },
       reveal: event('failed'),
       answer:
-        'It stops itself, rightly: this can’t be if everybody keeps their word. Had it been the majority’s memory that was lost, a write that a client was told of would be gone, and nobody would stop.',
+        'It stops itself, rightly: this can’t be if every member keeps its promises. Had it been the majority’s memory that was lost, a write that a client was told of would be gone, and nobody would stop.',
       assert: {
         says: 'It is the member that forgot, and a check of the run says that it did.',
         holds: ({ run, shown }) => laneOf(run, shown) === slow(run) && !run.info.verdict.passed,
       },
     },
     {
-      title: 'The same, with patience',
+      title: 'The same, waiting for the disk',
       run: 1,
       waits: 'the power to fail in the run without the mistake',
       when: event('crash'),
       camera: { beforeMs: 250, afterMs: 30 },
       text: ({ run, at }) =>
-        `The same story, without the mistake: answers leave only with the end of the fsync. ${who(run, at)} was slow, but it had acknowledged the entries up to ${acknowledged(run, laneOf(run, at), at)}.`,
+        t`The same story, without the mistake: answers leave only with the end of the fsync. ${who(run, at)} was slow, but it had acknowledged the entries up to ${acknowledged(run, laneOf(run, at), at)}.`,
       question: {
         ask: 'And now, when it starts again?',
         choices: ['It lacks some of them', 'It has all of them', 'It can’t start'],
@@ -301,7 +302,7 @@ export const fsyncLoss: Lesson = {
       },
       reveal: restarted,
       answer: ({ run, at, shown }) =>
-        `It has ${arg(run, shown, 'recovered', 'entries')} entries, no less than it had promised, and gets the others from the leader. The power took what nobody had been told of. (Down for ${between(run, at, shown)}.)`,
+        t`It has ${arg(run, shown, 'recovered', 'entries')} entries, no less than it had promised, and gets the others from the leader. The power took what nobody had been told of. (Down for ${between(run, at, shown)}.)`,
       assert: {
         says: 'It has all it had acknowledged, and every guarantee held.',
         holds: ({ run, at, shown }) =>
@@ -346,7 +347,7 @@ export const figure8: Lesson = {
       when: done('cut'),
       camera: { beforeMs: 300, afterMs: 60 },
       text: ({ run, at }) =>
-        `Five members, slow links. From now on the appends of n${stateLeader(run, at)}, leader of term 2, reach one friend only; what it appends stands on two of five.`,
+        t`Five members, slow links. From now on the appends of n${stateLeader(run, at)}, leader of term 2, reach one friend only; what it appends stands on two of five.`,
       question: {
         ask: 'Are those entries committed?',
         choices: ['Yes', 'No: that takes three', 'As soon as they are on a disk'],
@@ -370,7 +371,7 @@ export const figure8: Lesson = {
       when: leads,
       camera: { beforeMs: 400, afterMs: 60 },
       text: ({ run, at }) =>
-        `${who(run, at)} leads term ${ownTerm(run, at)}, elected by three who never had the entries of term 2. It appends an entry of its own, at the very index where the others have one of term 2.`,
+        t`${who(run, at)} leads term ${ownTerm(run, at)}, elected by three who never had the entries of term 2. It appends an entry of its own, at the very index where the others have one of term 2.`,
       question: {
         ask: 'Was that right?',
         choices: [
@@ -382,7 +383,7 @@ export const figure8: Lesson = {
       },
       reveal: done('heal'),
       answer: ({ run, at }) =>
-        `It was. But before its entry reaches anybody, ${who(run, at)} is cut off, and the others are joined again.`,
+        t`It was. But before its entry reaches anybody, ${who(run, at)} is cut off, and the others are joined again.`,
       assert: {
         says: 'Its entry stands on its own log only.',
         holds: ({ run, at, shown }) => {
@@ -395,12 +396,12 @@ export const figure8: Lesson = {
       },
     },
     {
-      title: 'The old entry goes round',
+      title: 'The old entry is sent on',
       waits: 'one of the first two to lead again',
       when: leads,
       camera: { beforeMs: 300, afterMs: 100 },
       text: ({ run, at }) =>
-        `${who(run, at)} leads term ${ownTerm(run, at)}. It has the entries of term 2 and sends them on. Soon they stand on four of five.`,
+        t`${who(run, at)} leads term ${ownTerm(run, at)}. It has the entries of term 2 and sends them on. Soon they stand on four of five.`,
       question: {
         ask: 'Three members have an entry of term 2. May the leader of a later term take it for committed?',
         choices: [
@@ -412,7 +413,7 @@ export const figure8: Lesson = {
       },
       reveal: onItsLane(event('commit')),
       answer: ({ run, shown }) =>
-        `This program has a mistake (bug commit-earlier-term): it counts any entry. ${who(run, shown)} commits up to ${arg(run, shown, 'commit', 'index')}, an entry of term 2, and clients are told so.`,
+        t`This program has a mistake (bug commit-earlier-term): it counts any entry. ${who(run, shown)} commits up to ${arg(run, shown, 'commit', 'index')}, an entry of term 2, and clients are told so.`,
       assert: {
         says: 'What it commits first is not of its own term: none of its own is on three members yet.',
         holds: ({ run, at, shown }) =>
@@ -426,14 +427,14 @@ export const figure8: Lesson = {
       when: leads,
       camera: { beforeMs: 300, afterMs: 60 },
       text: ({ run, at }) =>
-        `The first two are cut off once more, and ${who(run, at)} is back. Its last entry is of term 5, the others’ last ones of term 2: it is elected, rightly, and leads term ${ownTerm(run, at)}.`,
+        t`The first two are cut off once more, and ${who(run, at)} is back. Its last entry is of term 5, the others’ last ones of term 2: it is elected, rightly, and leads term ${ownTerm(run, at)}.`,
       question: {
         ask: 'What becomes of the entry that clients were told of?',
         choices: ['It stays', 'It is overwritten by another one', 'The new leader gets it first'],
         right: 1,
       },
       reveal: event('violation'),
-      answer: ({ run }) => `It is lost. The checker: ${brokenLine(run)}.`,
+      answer: ({ run }) => t`It is lost. The checker: ${translated(brokenLine(run))}.`,
       assert: {
         says: 'The check “leader completeness” found it.',
         holds: ({ run }) => brokenLine(run) !== '',
@@ -446,7 +447,7 @@ export const figure8: Lesson = {
       when: leadsAgain,
       camera: { beforeMs: 300, afterMs: 100 },
       text: ({ run, at }) =>
-        `The same story with the right rule. ${who(run, at)} leads term ${ownTerm(run, at)} and sends on the entries of term 2.`,
+        t`The same story with the right rule. ${who(run, at)} leads term ${ownTerm(run, at)} and sends on the entries of term 2.`,
       question: {
         ask: 'When does it take them for committed?',
         choices: [
@@ -458,7 +459,7 @@ export const figure8: Lesson = {
       },
       reveal: onItsLane(event('commit')),
       answer: ({ run, at, shown }) =>
-        `An entry of term ${ownTerm(run, at)} on three members shuts the way back: whoever lacks it can’t be elected any more. With it everything before is committed, at ${arg(run, shown, 'commit', 'index')}. That is why a new leader appends an empty entry first.`,
+        t`An entry of term ${ownTerm(run, at)} on three members makes it final: whoever lacks it can’t be elected any more. With it everything before is committed, at ${arg(run, shown, 'commit', 'index')}. That is why a new leader appends an empty entry first.`,
       assert: {
         says: 'What it commits first is of its own term, and every guarantee held.',
         holds: ({ run, at, shown }) =>

@@ -1,5 +1,6 @@
 /** Lessons on who takes part: a member that is far behind, and members that come and go. */
 import type { RunModel } from '../model/run_model.ts';
+import { t } from '../model/text.ts';
 import {
   arg,
   becomes,
@@ -55,7 +56,7 @@ export const snapshotInstall: Lesson = {
       when: thereafter(done('cut'), leaderSaves),
       camera: { beforeMs: 900, afterMs: 100 },
       text: ({ run, at }) =>
-        `${nameOf(run, away(run))} is cut off. ${who(run, at)} has a snapshot of its whole state now, as it was after entry ${arg(run, at, 'snapshotSaved', 'index')}.`,
+        t`${nameOf(run, away(run))} is cut off. ${who(run, at)} has a snapshot of its whole state now, as it was after entry ${arg(run, at, 'snapshotSaved', 'index')}.`,
       question: {
         ask: 'What is a snapshot for?',
         choices: [
@@ -67,9 +68,9 @@ export const snapshotInstall: Lesson = {
       },
       reveal: leaderSaves,
       answer: ({ run, shown }) =>
-        `A log that only grows fills every disk. Here a snapshot is taken when more than ${snapshotCount} entries have come since the last, and its last ${kept} stay in the log (etcd: 100,000 and 5,000). The next one is at ${savedAt(run, shown)}: the entries up to ${goneUpTo(run, shown)} are gone then.`,
+        t`A log that only grows fills every disk. Here a snapshot is taken when more than ${snapshotCount} entries have come since the last, and its last ${kept} stay in the log (etcd: 100,000 and 5,000). The next one is at ${savedAt(run, shown)}: the entries up to ${goneUpTo(run, shown)} are gone then.`,
       assert: {
-        says: `The snapshots are ${snapshotCount + 1} entries apart.`,
+        says: () => t`The snapshots are ${snapshotCount + 1} entries apart.`,
         holds: ({ run, at, shown }) => savedAt(run, shown) - savedAt(run, at) === snapshotCount + 1,
       },
     },
@@ -79,7 +80,7 @@ export const snapshotInstall: Lesson = {
       when: done('heal'),
       camera: { beforeMs: 150, afterMs: 20 },
       text: ({ run, at }) =>
-        `${nameOf(run, away(run))} is back. Its log ends at ${logEnd(run, at)}. The leader has committed ${stateOf(run, leaderAt(run, at), at).commit} entries, and its log begins at ${goneUpTo(run, at) + 1}.`,
+        t`${nameOf(run, away(run))} is back. Its log ends at ${logEnd(run, at)}. The leader has committed ${stateOf(run, leaderAt(run, at), at).commit} entries, and its log begins at ${goneUpTo(run, at) + 1}.`,
       question: {
         ask: 'The follower refuses the next append and says where its log ends. What can the leader send?',
         choices: [
@@ -91,7 +92,7 @@ export const snapshotInstall: Lesson = {
       },
       reveal: sent('MsgSnap'),
       answer: ({ run, shown }) =>
-        `${who(run, shown)} sends a fresh snapshot: the state after entry ${arg(run, event('snapshotInstalled')(run, shown), 'snapshotInstalled', 'index')}, instead of the entries up to there. The writes of the clients go on meanwhile.`,
+        t`${who(run, shown)} sends a fresh snapshot: the state after entry ${arg(run, event('snapshotInstalled')(run, shown), 'snapshotInstalled', 'index')}, instead of the entries up to there. The writes of the clients go on meanwhile.`,
       assert: {
         says: 'The follower was further behind than what the leader keeps.',
         holds: ({ run, at }) => logEnd(run, at) < goneUpTo(run, at),
@@ -103,7 +104,7 @@ export const snapshotInstall: Lesson = {
       when: event('deliver', (run, at) => arg(run, at, 'deliver', 'type') === 7),
       camera: { beforeMs: 40, afterMs: 15 },
       text: ({ run, at }) =>
-        `The snapshot has arrived at ${who(run, at)}, which has a database and a log of its own.`,
+        t`The snapshot has arrived at ${who(run, at)}, which has a database and a log of its own.`,
       question: {
         ask: 'What becomes of them?',
         choices: [
@@ -115,7 +116,7 @@ export const snapshotInstall: Lesson = {
       },
       reveal: event('snapshotInstalled'),
       answer: ({ run, at, shown }) =>
-        `${who(run, shown)} was at entry ${logEnd(run, at)} and is at ${arg(run, shown, 'snapshotInstalled', 'index')} now, in one step, with every key as it was then. First the file was made durable, then the log told of it: a crash between the two is repaired at the next start.`,
+        t`${who(run, shown)} was at entry ${logEnd(run, at)} and is at ${arg(run, shown, 'snapshotInstalled', 'index')} now, in one step, with every key as it was then. First the file was made durable, then the log told of it: a crash between the two is repaired at the next start.`,
       assert: {
         says: 'It jumped over entries that it never had.',
         holds: ({ run, at, shown }) =>
@@ -136,7 +137,7 @@ export const snapshotInstall: Lesson = {
       },
       reveal: event('apply', (run, at) => laneOf(run, at) === away(run)),
       answer: ({ run, shown }) =>
-        `As appends: those entries are still there. ${who(run, shown)} applies entry ${arg(run, shown, 'apply', 'index')} and is a follower like any other.`,
+        t`As appends: those entries are still there. ${who(run, shown)} applies entry ${arg(run, shown, 'apply', 'index')} and is a follower like any other.`,
       assert: {
         says: 'What it appends comes right behind the snapshot.',
         holds: ({ run, at }) => {
@@ -173,7 +174,7 @@ export const membershipChange: Lesson = {
       when: asked('addLearner'),
       camera: { beforeMs: 120, afterMs: 40 },
       text: ({ run }) =>
-        `Three members; n${memberOf(run, 'addLearner')} is to join. It is added as a learner: it gets the log, but has no vote.`,
+        t`Three members; n${memberOf(run, 'addLearner')} is to join. It is added as a learner: it gets the log, but has no vote.`,
       question: {
         ask: 'Its log is empty. How many must have an entry now for a majority?',
         choices: ['Two, as before', 'Three of four', 'All'],
@@ -181,7 +182,7 @@ export const membershipChange: Lesson = {
       },
       reveal: event('apply', (run, at) => laneOf(run, at) === memberOf(run, 'addLearner')),
       answer: ({ run, shown }) =>
-        `Two: learners don’t count. A voter with an empty log would be counted from its first moment, and with one more member down nothing could be committed. ${who(run, shown)} starts, gets everything, and costs nobody anything.`,
+        t`Two: learners don’t count. A voter with an empty log would be counted from its first moment, and with one more member down nothing could be committed. ${who(run, shown)} starts, gets everything, and costs nobody anything.`,
       assert: {
         says: 'The others went on committing while it caught up.',
         holds: ({ run, at, shown }) => {
@@ -195,7 +196,7 @@ export const membershipChange: Lesson = {
       waits: 'its promotion',
       when: asked('promoteMember'),
       camera: { beforeMs: 200, afterMs: 60 },
-      text: ({ run }) => `Now n${memberOf(run, 'promoteMember')} is to be promoted.`,
+      text: ({ run }) => t`Now n${memberOf(run, 'promoteMember')} is to be promoted.`,
       question: {
         ask: 'When does the leader agree?',
         choices: [
@@ -220,7 +221,7 @@ export const membershipChange: Lesson = {
       when: asked('removeMember'),
       camera: { beforeMs: 150, afterMs: 120 },
       text: ({ run, at }) =>
-        `Somebody asks to remove n${memberOf(run, 'removeMember')}, and that is the leader itself, of term ${stateOf(run, leaderAt(run, at), at).role?.term ?? 0}.`,
+        t`Somebody asks to remove n${memberOf(run, 'removeMember')}, and that is the leader itself, of term ${stateOf(run, leaderAt(run, at), at).role?.term ?? 0}.`,
       question: {
         ask: 'What happens?',
         choices: [
@@ -232,7 +233,7 @@ export const membershipChange: Lesson = {
       },
       reveal: becomes('leader'),
       answer: ({ run, at, shown }) =>
-        `It replicates the entry that removes it, and when that is committed it is no member any more. ${between(run, at, shown)} after the request ${who(run, shown)} leads the three that are left, a machine that was not even there at the beginning.`,
+        t`It replicates the entry that removes it, and when that is committed it is no member any more. ${between(run, at, shown)} after the request ${who(run, shown)} leads the three that are left, a machine that was not even there at the beginning.`,
       assert: {
         says: 'The one that was removed led until then, and another one leads afterwards; there was one election.',
         holds: ({ run, at, shown }) =>

@@ -1,5 +1,6 @@
 /** Lessons on the systems that etcd is compared with: what each gains, and what it pays for that. */
 import type { RunModel } from '../model/run_model.ts';
+import { t } from '../model/text.ts';
 import {
   becomes,
   between,
@@ -38,7 +39,7 @@ const sameFault: Lesson = {
       waits: 'a client to write',
       when: noted(/^c1 writes/),
       camera: { beforeMs: 600, afterMs: 300 },
-      text: 'Above is etcd, below Redis with Sentinel. In both, the machine that leads has just been cut off from the other two, together with the client c1. Now c1 writes x.',
+      text: 'The first cluster is etcd, the second is Redis with Sentinel. In both, the machine that leads has just been cut off from the other two, together with the client c1. Now c1 writes x.',
       question: {
         ask: 'What does etcd tell c1?',
         choices: ['Not that x is stored', 'That x is stored'],
@@ -66,7 +67,7 @@ const sameFault: Lesson = {
       },
       reveal: noted(/^c1 stored/),
       answer: ({ run, at, shown }) =>
-        `c1 has its answer after ${between(run, at, shown)}. No other machine has heard of x.`,
+        t`c1 has its answer after ${between(run, at, shown)}. No other machine has heard of x.`,
       assert: {
         says: 'c1 was told that x is stored.',
         holds: ({ run, shown }) => noteAt(run, shown) === 'c1 stored true',
@@ -136,7 +137,7 @@ const zookeeper: Lesson = {
       },
       reveal: noted(/^c2 found/),
       answer: ({ run, at, shown }) =>
-        `The answer takes ${between(run, at, shown)}: until the leader’s messages come through. Then x is there.`,
+        t`The answer takes ${between(run, at, shown)}: until the leader’s messages come through. Then x is there.`,
       assert: {
         says: 'c2 found x, after the network had healed.',
         holds: ({ run, at, shown }) =>
@@ -166,7 +167,7 @@ const manyGroups: Lesson = {
       },
       reveal: thereafter(itsReturn, logged(/^leads the ranges from .*"\w"/)),
       answer: ({ run, shown }) =>
-        `${who(run, shown)} has won it. From now on the two halves have logs of their own, and can move to different machines. So more machines can take more writes.`,
+        t`${who(run, shown)} has won it. From now on the two halves have logs of their own, and can move to different machines. So more machines can take more writes.`,
       assert: {
         says: 'Votes were asked for in the new range.',
         holds: ({ run, at, shown }) => count(run, logged(/MsgVote of "\w"/), at, shown) > 0,
@@ -174,11 +175,11 @@ const manyGroups: Lesson = {
     },
     {
       title: 'A lock is left behind',
-      waits: 'a client to lose its patience',
+      waits: 'a client to give up waiting',
       when: noted(/gave-up-on/),
       camera: { beforeMs: 450, afterMs: 30 },
       text: ({ run, at }) =>
-        `A transfer locks two accounts, and commits by one entry at the first of them. ${noteAt(run, at).slice(0, 2)} has met such a lock, and has asked ten times whether that entry is there. It is not.`,
+        t`A transfer locks two accounts, and commits by one entry at the first of them. ${noteAt(run, at).slice(0, 2)} has met such a lock, and has asked ten times whether that entry is there. It is not.`,
       question: {
         ask: 'What may it do?',
         choices: [
@@ -213,7 +214,7 @@ const gossip: Lesson = {
       when: event('crash'),
       camera: { beforeMs: 1500, afterMs: 400 },
       text: ({ run, at }) =>
-        `Every second each machine pings one other. ${who(run, at)} has just crashed, and will not answer the next ping.`,
+        t`Every second each machine pings one other. ${who(run, at)} has just crashed, and will not answer the next ping.`,
       question: {
         ask: 'What comes of that?',
         choices: ['It is dead at once', 'Others ping it, too; then it is suspected', 'The leader decides'],
@@ -221,7 +222,7 @@ const gossip: Lesson = {
       },
       reveal: logged(/is suspect/),
       answer: ({ run, at, shown }) =>
-        `One lost ping proves little. Only when others get no answer either does ${who(run, shown)} suspect it, ${between(run, at, shown)} after the crash, and tell the rest.`,
+        t`One lost ping proves little. Only when others get no answer either does ${who(run, shown)} suspect it, ${between(run, at, shown)} after the crash, and tell the rest.`,
       assert: {
         says: 'The machine that crashed is the one suspected.',
         holds: ({ run, at, shown }) =>
@@ -241,7 +242,7 @@ const gossip: Lesson = {
       },
       reveal: logged(/is dead/),
       answer: ({ run, at, shown }) =>
-        `${who(run, shown)} does, ${between(run, at, shown)} later. Nobody votes, so this works without a majority. For the same reason two halves of a cut network each take the other for dead.`,
+        t`${who(run, shown)} does, ${between(run, at, shown)} later. Nobody votes, so this works without a majority. For the same reason two halves of a cut network each take the other for dead.`,
       assert: { says: 'Nobody ever led.', holds: ({ run }) => becomes('leader')(run, -1) < 0 },
     },
   ],

@@ -3,12 +3,13 @@
  */
 import { momentText } from '../../sim/trace/moment_text.ts';
 import { button, type Child, h, replaceChildren } from '../drawing/dom.ts';
-import type { Plain } from '../drawing/ring.ts';
 import type { Session } from '../drawing/session.ts';
 import type { Timeline } from '../drawing/timeline.ts';
 import { eventSentence } from '../model/event_words.ts';
 import { noteLane } from '../model/notes.ts';
 import type { RunModel } from '../model/run_model.ts';
+import { later, t, translated } from '../model/text.ts';
+import type { Cast } from '../panels/stage.ts';
 import { lessons } from './all_lessons.ts';
 import {
   choiceOrder,
@@ -42,6 +43,8 @@ export class LessonPlayer {
   private parts: RunParts | null = null;
   private sessions: readonly Session[] = [];
   private curtain: Curtain | null = null;
+  /** Who has turned to the lanes keeps them when the next step is of another run. */
+  private isOnStage = true;
 
   /** Throws LessonError if a step does not fit its run. `step` counts from 0. */
   constructor(lesson: Lesson, models: readonly RunModel[], step: number, host: PlayerHost) {
@@ -82,13 +85,13 @@ export class LessonPlayer {
     this.sessions = below === null ? [parts.session] : [parts.session, below];
     this.curtain = new Curtain(parts.session, [...parts.page.querySelectorAll('.stage')]);
     this.enter();
-    const { plain } = this.lesson;
+    const { plain, runs } = this.lesson;
     if (plain !== undefined) {
       parts.page.classList.add('from-zero');
-      parts.page.querySelector('h1')?.replaceChildren('How machines agree');
-      parts.showStage(plain);
-    } else if (below === null && document.documentElement.classList.contains('presenting'))
-      parts.showStage(null);
+      parts.page.querySelector('h1')?.replaceChildren(t`How machines agree`);
+    }
+    const pair = below === null ? null : { second: below, names: runs.map(({ name }) => translated(name)) };
+    parts.setStage({ plain: plain ?? null, pair }, this.isOnStage);
     // A clicker works wherever the last click has left the keyboard.
     parts.page.addEventListener(
       'keydown',
@@ -105,6 +108,7 @@ export class LessonPlayer {
       arrived: false,
     };
     this.host.moved(this.place.step + 1);
+    this.isOnStage = this.parts?.page.querySelector('.ring-view') !== null;
     if (this.model === before) this.enter();
     else this.host.display(this.model);
     this.panel.element.focus({ preventScroll: true });
@@ -149,7 +153,7 @@ export class LessonPlayer {
       this.place = { ...this.place, arrived: true };
       this.panel.render(this.place, scene);
       parts.announce(
-        `${this.lesson.steps[step]?.title ?? ''}: ${say(this.lesson.steps[step]?.text ?? '', scene)}`.replaceAll(
+        `${say(this.lesson.steps[step]?.title ?? '', scene)}: ${say(this.lesson.steps[step]?.text ?? '', scene)}`.replaceAll(
           '*',
           '',
         ),
@@ -213,8 +217,8 @@ export interface RunParts {
   readonly side: HTMLElement;
   /** Says a sentence in the live region. */
   readonly announce: (words: string) => void;
-  /** The stage in the place of the lanes, with no more than a beginner knows of. */
-  readonly showStage: (plain: Plain | null) => void;
+  /** Says what the stage has on it, and whether it takes the place of the lanes now. */
+  readonly setStage: (cast: Cast, isShown: boolean) => void;
   /** Shows a second run below the first; what looks at it. */
   readonly compareWith: (model: RunModel) => Session;
 }
@@ -274,16 +278,16 @@ class LessonPanel {
       h(
         'p',
         { class: 'lesson-where' },
-        h('a', { href: '#lessons' }, 'Lessons'),
-        ` \u203a ${number} of ${lessons.length}`,
+        h('a', { href: '#lessons' }, t`Lessons`),
+        t` \u203a ${number} of ${lessons.length}`,
       ),
       button(
-        'Notes',
-        'Notes for the speaker, in a window of their own',
+        t`Notes`,
+        t`Notes for the speaker, in a window of their own`,
         () => this.openNotes(),
         'plain lesson-notes',
       ),
-      h('h2', { id: 'lesson-title' }, lesson.title),
+      h('h2', { id: 'lesson-title' }, translated(lesson.title)),
       progress(lesson, place.step, actions.goTo),
       ...body,
     );
@@ -312,12 +316,14 @@ class LessonPanel {
         : h(
             'p',
             { class: 'lesson-run' },
-            /^with(out)? /.test(runName) ? `The run ${runName}` : `The run that ${runName}`,
+            /^with(out)? /.test(runName)
+              ? t`The run ${translated(runName)}`
+              : t`The run that ${translated(runName)}`,
           ),
-      h('h3', {}, step.title),
+      h('h3', {}, translated(step.title)),
       place.arrived
         ? h('p', {}, ...withNewWords(say(step.text, scene)))
-        : h('p', { class: 'lesson-waits', role: 'status' }, `Waiting for ${step.waits} \u2026`),
+        : h('p', { class: 'lesson-waits', role: 'status' }, t`Waiting for ${translated(step.waits)} \u2026`),
       h(
         'fieldset',
         { class: 'lesson-question', disabled: !place.arrived },
@@ -328,7 +334,7 @@ class LessonPanel {
           : h(
               'button',
               { type: 'button', class: 'lesson-show', onclick: () => this.actions.choose(-1) },
-              'Show me',
+              t`Show me`,
             ),
       ),
       revealed ? answer(step, scene, place.chosen, this.lesson.plain !== undefined) : null,
@@ -362,7 +368,7 @@ class LessonPanel {
       h(
         'button',
         { type: 'button', class: 'plain', disabled: step === 0, onclick: () => goTo(step - 1) },
-        '\u2190 Back',
+        t`\u2190 Back`,
       ),
       h(
         'button',
@@ -372,7 +378,7 @@ class LessonPanel {
           disabled: chosen === null,
           onclick: () => goTo(step + 1),
         },
-        last ? 'To the end' : 'Next \u2192',
+        last ? t`To the end` : t`Next \u2192`,
       ),
     );
   }
@@ -384,18 +390,18 @@ class LessonPanel {
       h(
         'p',
         {},
-        'Nothing is hidden any more: look around, every message and every fsync can be selected. Or keep the cluster, live: crash a member, cut a link, put a key, and see what comes of it.',
+        t`Nothing is hidden any more: look around, every message and every fsync can be selected. Or keep the cluster, live: crash a member, cut a link, put a key, and see what comes of it.`,
       ),
       ...lesson.runs.map((run, at) =>
         h(
           'a',
           { class: 'lesson-live primary', href: runAddress(run, this.ends[at] ?? 0) },
           lesson.runs.length > 1
-            ? `Go on from here, live: the cluster that ${verb(run.name)}`
-            : 'Go on from here, live',
+            ? t`Go on from here, live: the cluster that ${verb(run.name)}`
+            : t`Go on from here, live`,
         ),
       ),
-      h('p', { class: 'quiet' }, 'The same on the command line:'),
+      h('p', { class: 'quiet' }, t`The same on the command line:`),
       h('pre', {}, lesson.runs.map(runCommand).join('\n')),
     ];
   }
@@ -404,8 +410,8 @@ class LessonPanel {
     const { lesson } = this;
     const next = lessons[lessons.findIndex(({ id }) => id === lesson.id) + 1];
     return [
-      h('h3', {}, 'What to take home'),
-      h('p', { class: 'lesson-home' }, ...withNewWords(lesson.end)),
+      h('h3', {}, t`What to remember`),
+      h('p', { class: 'lesson-home' }, ...withNewWords(translated(lesson.end))),
       ...(lesson.plain === undefined ? this.waysOn() : []),
       h(
         'div',
@@ -413,7 +419,7 @@ class LessonPanel {
         h(
           'button',
           { type: 'button', class: 'plain', onclick: () => this.actions.goTo(lesson.steps.length - 1) },
-          '\u2190 Back',
+          t`\u2190 Back`,
         ),
         h(
           'a',
@@ -422,10 +428,10 @@ class LessonPanel {
             href: next === undefined ? '#lessons' : `#lesson=${next.id}`,
           },
           next === undefined
-            ? 'All lessons'
+            ? t`All lessons`
             : lesson.plain === undefined
-              ? `Next: ${next.title}`
-              : 'Next lesson \u2192',
+              ? t`Next: ${translated(next.title)}`
+              : t`Next lesson \u2192`,
         ),
       ),
     ];
@@ -434,7 +440,7 @@ class LessonPanel {
 
 /** "is without PreVote", "answers by itself": a run's name after "that". */
 function verb(name: string): string {
-  return /^with(out)? /.test(name) ? `is ${name}` : name;
+  return /^with(out)? /.test(name) ? t`is ${translated(name)}` : translated(name);
 }
 
 function progress(lesson: Lesson, now: number, goTo: (step: number) => void): HTMLElement {
@@ -448,24 +454,24 @@ function progress(lesson: Lesson, now: number, goTo: (step: number) => void): HT
           type: 'button',
           class: at < now ? 'past' : at === now ? 'now' : '',
           'aria-current': at === now ? 'step' : undefined,
-          'aria-label': `Step ${at + 1} of ${lesson.steps.length}: ${title}`,
+          'aria-label': t`Step ${at + 1} of ${lesson.steps.length}: ${translated(title)}`,
           onclick: () => goTo(at),
         },
         String(at + 1),
       ),
     ),
   );
-  return h('nav', { class: 'lesson-steps', 'aria-label': 'Steps of the lesson' }, h('ol', {}, ...items));
+  return h('nav', { class: 'lesson-steps', 'aria-label': t`Steps of the lesson` }, h('ol', {}, ...items));
 }
 
 /** A word between stars is explained there. */
 function withNewWords(text: string): Child[] {
-  return text.split(/\*(\w[\w ]*)\*/).map((piece, at) => (at % 2 === 0 ? piece : h('dfn', {}, piece)));
+  return text.split(/\*(\p{L}[\p{L} ]*)\*/u).map((piece, at) => (at % 2 === 0 ? piece : h('dfn', {}, piece)));
 }
 
 function answer(step: LessonStep, scene: Scene, chosen: number | null, isPlain: boolean): HTMLElement {
   const [right, asked] = [chosen === step.question.right, chosen === -1];
-  const head = asked ? 'This is what happened' : right ? 'Yes' : 'Not quite';
+  const head = asked ? t`This is what happened` : right ? t`Right` : t`Not quite`;
   const { run, shown } = scene;
   const when = momentText(run.trace.timesNs[shown] as number);
   return h(
@@ -478,7 +484,7 @@ function answer(step: LessonStep, scene: Scene, chosen: number | null, isPlain: 
       'p',
       { class: 'lesson-check' },
       h('span', { 'aria-hidden': 'true' }, step.assert.holds(scene) ? '\u2713 ' : '\u2717 '),
-      step.assert.holds(scene) ? 'Checked in this run: ' : 'Does not hold in this run: ',
+      step.assert.holds(scene) ? t`Checked in this run: ` : t`Does not hold in this run: `,
       say(step.assert.says, scene),
     ),
   );
@@ -492,21 +498,22 @@ function notesOf(
 ): Child[] {
   const step = steps[at];
   const told = (text: string): HTMLElement => h('p', {}, ...withNewWords(text));
-  if (step === undefined || scene === undefined) return [h('h1', {}, title), told(end)];
+  if (step === undefined || scene === undefined)
+    return [h('h1', {}, translated(title)), told(translated(end))];
   const { ask, choices, right } = step.question;
   const letter = String.fromCharCode(65 + choiceOrder(step).indexOf(right));
   return [
-    h('h1', {}, `${at + 1} of ${steps.length}: ${step.title}`),
+    h('h1', {}, t`${at + 1} of ${steps.length}: ${translated(step.title)}`),
     told(say(step.text, scene)),
     h('h2', {}, say(ask, scene)),
     h(
       'p',
       {},
       h('mark', {}, `${letter}: ${say(choices[right] ?? '', scene)}`),
-      chosen === null ? ' (not shown yet)' : '',
+      chosen === null ? t` (not shown yet)` : '',
     ),
     told(say(step.answer, scene)),
-    h('p', {}, `Next: ${steps[at + 1]?.title ?? 'what to take home'}`),
+    h('p', {}, t`Next: ${translated(steps[at + 1]?.title ?? later('what to remember'))}`),
   ];
 }
 
@@ -521,7 +528,7 @@ class SpeakerNotes {
   write(notes: readonly Child[], onKey: (event: KeyboardEvent) => void): void {
     if (this.window?.closed !== false) return;
     const { document: page } = this.window;
-    page.title = 'Notes \u00b7 detcd';
+    page.title = t`Notes \u00b7 detcd`;
     page.documentElement.style.cssText =
       'font: 19px/1.45 system-ui, sans-serif; padding: 0 1em; color-scheme: light dark';
     page.onkeydown = onKey;

@@ -1,6 +1,7 @@
 /** Lessons on watches: one that goes on after a break, and one of the v2 store that can't. */
 import { clientNote } from '../model/notes.ts';
 import type { RunModel } from '../model/run_model.ts';
+import { t } from '../model/text.ts';
 import { arg, between, count, done, event, type Find, type Lesson, nsOf, thereafter, who } from './lesson.ts';
 
 // --- watch resume
@@ -28,7 +29,7 @@ export const watchResume: Lesson = {
       when: thereafter(hears(1), hears(1)),
       camera: { beforeMs: 250, afterMs: 30 },
       text: ({ run, at }) =>
-        `c1 writes, c2 watches. What c2 has just heard is revision ${revision(run, at)}: every write raises it by one, the same on all members.`,
+        t`c1 writes, c2 watches. What c2 has just heard is revision ${revision(run, at)}: every write raises it by one, the same on all members.`,
       question: {
         ask: 'What must c2 remember, to be able to go on at another member?',
         choices: [
@@ -40,19 +41,39 @@ export const watchResume: Lesson = {
       },
       reveal: hears(1),
       answer: ({ run, shown }) =>
-        `One number. Now it is ${revision(run, shown)}; a watch that begins at ${revision(run, shown) + 1} has nothing twice and misses nothing.`,
+        t`One number. Now it is ${revision(run, shown)}; a watch that begins at ${revision(run, shown) + 1} has nothing twice and misses nothing.`,
       assert: {
         says: 'The next answer continued with the next revision.',
         holds: ({ run, at, shown }) => revision(run, shown) === revision(run, at) + 1,
       },
     },
     {
-      title: 'Its member is gone',
+      title: 'Its member’s process ends',
       waits: 'the member that it listens to to crash',
-      when: thereafter(event('crash'), thereafter(event('crash'), event('crash'))),
+      when: event('crash'),
       camera: { beforeMs: 400, afterMs: 120 },
       text: ({ run, at }) =>
-        `The machine of ${who(run, at)} dies, and says nothing to anybody. It was the one that c2 had its stream with; the other two go on, and so does c1.`,
+        t`c2 has its stream with ${who(run, at)}. Now the process of ${who(run, at)} is killed. Its machine goes on running.`,
+      question: {
+        ask: 'What does c2 notice?',
+        choices: ['Nothing, for a long time', 'Its connection closes', 'A wrong event'],
+        right: 1,
+      },
+      reveal: begins,
+      answer: ({ run, at, shown }) =>
+        t`The machine closes the connections of a process that is gone. Only ${between(run, at, shown)} after the crash c2 has a new stream with another member, from the revision after the last one.`,
+      assert: {
+        says: 'c2 had a new stream in less than 0.3 s.',
+        holds: ({ run, at, shown }) => nsOf(run, shown) - nsOf(run, at) < 3e8,
+      },
+    },
+    {
+      title: 'A machine loses its power',
+      waits: 'the next member to crash',
+      when: event('crash'),
+      camera: { beforeMs: 400, afterMs: 120 },
+      text: ({ run, at }) =>
+        t`Now c2 listens to ${who(run, at)}. That whole machine dies, and says nothing to anybody. The other two go on, and so does c1.`,
       question: {
         ask: 'What does c2 notice first?',
         choices: ['Silence', 'An event that says so', 'A wrong event'],
@@ -60,7 +81,7 @@ export const watchResume: Lesson = {
       },
       reveal: begins,
       answer: ({ run, at, shown }) =>
-        `Nothing comes any more, until its library gives the connection up after 2 s. ${between(run, at, shown)} after the crash it has a new stream with another member, from the revision after the last one. (If only the process ends, a real machine closes its connections, and the client knows at once. In this simulator every crash is silent.)`,
+        t`Nothing comes any more, until its library gives the connection up after 2 s. ${between(run, at, shown)} after the crash it has a new stream with another member.`,
       assert: {
         says: 'Between the crash and the new stream c2 heard nothing, for 2 s and more.',
         holds: ({ run, at, shown }) =>
@@ -72,7 +93,7 @@ export const watchResume: Lesson = {
       waits: 'the cluster to write on',
       when: event('apply'),
       camera: { beforeMs: 2300, afterMs: 60 },
-      text: 'Meanwhile c1 has written many times. The new member has never heard of c2.',
+      text: 'Meanwhile c1 has written more. The new member has never heard of c2.',
       question: {
         ask: 'What does c2 get?',
         choices: [
@@ -84,7 +105,7 @@ export const watchResume: Lesson = {
       },
       reveal: hears(2),
       answer: ({ run, shown }) =>
-        `${arg(run, shown, 'watched', 'count')} changes at once, up to revision ${revision(run, shown)}. Every member has every revision until it is compacted, so it does not matter where one asks. Had somebody compacted them away, c2 would be told so, instead of missing them silently.`,
+        t`${arg(run, shown, 'watched', 'count')} changes at once, up to revision ${revision(run, shown)}. Every member has every revision until it is compacted, so it does not matter where one asks. Had somebody compacted them away, c2 would be told so, instead of missing them silently.`,
       assert: {
         says: 'All changes that c2 ever heard of, counted, are as many as there were revisions: none missing, none twice.',
         holds: ({ run, shown }) =>
@@ -92,7 +113,7 @@ export const watchResume: Lesson = {
       },
     },
   ],
-  end: 'A position in a history that all members share beats a connection to one of them.',
+  end: 'A position in a history that all members share is worth more than a connection to one of them.',
 };
 
 // --- v2 watch
@@ -178,7 +199,7 @@ export const v2Watch: Lesson = {
       when: lastBeforeAbsence,
       camera: { beforeMs: 150, afterMs: 150 },
       text: ({ run, at }) =>
-        `${slow} runs beside a member and follows the key /d/x by etcd’s v2 API: it asks for the next change, hears of it, asks for the one after. Every tick on its lane is one of these. It has just heard of change ${told(run, at).event.index}, and that keeps it busy for eleven seconds. The others go on writing.`,
+        t`${slow} runs beside a member and follows the key /d/x by etcd’s v2 API: it asks for the next change, hears of it, asks for the one after. It has just heard of change ${told(run, at).event.index}, and that keeps it busy for eleven seconds. The others go on writing.`,
       question: {
         ask: 'How much of the past does a member keep for those who watch by v2?',
         choices: ['All of it', 'The last 1,000 changes, of all keys together', 'Nothing'],
@@ -186,7 +207,7 @@ export const v2Watch: Lesson = {
       },
       reveal: overwritten,
       answer: ({ run, at, shown }) =>
-        `A ring of 1,000 changes. ${between(run, at, shown)} later ${prompt}, which listens all the time, hears of change ${told(run, shown).event.index}. It has taken the place of the one that ${slow} needs next, however much disk there is.`,
+        t`A ring of 1,000 changes. ${between(run, at, shown)} later ${prompt}, which listens all the time, hears of change ${told(run, shown).event.index}. It has taken the place of the one that ${slow} needs next, however much disk there is.`,
       assert: {
         says: 'More than 1,000 changes lie between the two.',
         holds: ({ run, at, shown }) => told(run, shown).event.index - told(run, at).event.index > kept,
@@ -198,7 +219,7 @@ export const v2Watch: Lesson = {
       // What is asked and what is answered is one event.
       when: (run, after) => asks(401)(run, after) - 1,
       camera: { beforeMs: 400, afterMs: 60 },
-      text: `${slow} has done its work and asks for the change after the last one that it heard of.`,
+      text: () => t`${slow} has done its work and asks for the change after the last one that it heard of.`,
       question: {
         ask: 'What does it get?',
         choices: ['All it missed, in order', 'The last 1,000 changes', 'An error'],
@@ -206,7 +227,7 @@ export const v2Watch: Lesson = {
       },
       reveal: asks(401),
       answer: ({ run, shown }) =>
-        `Error 401: “the event in requested index is outdated and cleared”. It asked for ${told(run, shown).waitIndex}, and the member is at ${told(run, shown).etcdIndex.toLocaleString('en-US')}. It is told, at least.`,
+        t`Error 401: “the event in requested index is outdated and cleared”. It asked for ${told(run, shown).waitIndex}, and the member is at ${told(run, shown).etcdIndex.toLocaleString('en-US')}. It is told, at least.`,
       assert: {
         says: 'The member refused with error 401, and what was asked for is more than 1,000 changes old.',
         holds: ({ run, shown }) => {
@@ -228,7 +249,7 @@ export const v2Watch: Lesson = {
       },
       reveal: asks(null),
       answer: ({ run, at, shown }) =>
-        `Its next watch begins at ${told(run, shown).waitIndex.toLocaleString('en-US')}. While it was away /d/x changed ${missed(run, told(run, at))} times that ${prompt} has heard of. ${slow} will not hear of one.`,
+        t`Its next watch begins at ${told(run, shown).waitIndex.toLocaleString('en-US')}. While it was away /d/x changed ${missed(run, told(run, at))} times that ${prompt} has heard of. ${slow} will not hear of one.`,
       assert: {
         says: 'The new watch begins behind the index at which the old one was refused, and the key had changed in between.',
         holds: ({ run, at, shown }) =>
@@ -249,7 +270,7 @@ export const v2Watch: Lesson = {
       },
       reveal: hearsV2,
       answer: ({ run, shown }) =>
-        `${arg(run, shown, 'watched', 'count').toLocaleString('en-US')} events, from the revision after the last one that it heard of. A watch of v3 is a read of the history, not a place in a queue; v3 keeps every revision until somebody compacts it.`,
+        t`${arg(run, shown, 'watched', 'count').toLocaleString('en-US')} events, from the revision after the last one that it heard of. A watch of v3 is a read of the history, not a place in a queue; v3 keeps every revision until somebody compacts it.`,
       assert: {
         says: 'c2 has heard of 1,200 changes in all: every one, once.',
         holds: ({ run, shown }) => heardUpTo(run, shown) === changes,

@@ -5,6 +5,7 @@ import { h, replaceChildren } from '../drawing/dom.ts';
 import type { Frame } from '../drawing/frame.ts';
 import { pick, type Picked } from '../drawing/pointer.ts';
 import type { RunModel } from '../model/run_model.ts';
+import { t, translated } from '../model/text.ts';
 import type { Act, LifeState, Target } from './acts.ts';
 
 interface MenuRequest {
@@ -36,7 +37,7 @@ export class ActMenu {
   open(request: MenuRequest): void {
     const { element } = this;
     if (element.hidden) this.before = document.activeElement;
-    element.setAttribute('aria-label', `Do something to ${request.name}, ${request.when}`);
+    element.setAttribute('aria-label', t`Do something to ${request.name}, ${request.when}`);
     this.items = [];
     const head = h('div', { class: 'act-head' }, h('strong', {}, request.name), h('span', {}, request.when));
     replaceChildren(element, head, ...this.groups(request));
@@ -51,16 +52,18 @@ export class ActMenu {
     const groups = names.map((name) =>
       h(
         'div',
-        { role: 'group', 'aria-label': name },
-        h('div', { class: 'act-group', 'aria-hidden': 'true' }, name),
-        ...acts.filter(({ group }) => group === name).map((act) => this.item(act.words, () => choose(act))),
+        { role: 'group', 'aria-label': translated(name) },
+        h('div', { class: 'act-group', 'aria-hidden': 'true' }, translated(name)),
+        ...acts
+          .filter(({ group }) => group === name)
+          .map((act) => this.item(translated(act.words), () => choose(act))),
       ),
     );
     if (more.length === 0) return groups;
     const others = more.map(({ words, open }) => this.item(`${words} \u2026`, open));
     return [
       ...groups,
-      h('div', { role: 'group', 'aria-label': 'Other targets', class: 'act-more' }, ...others),
+      h('div', { role: 'group', 'aria-label': t`Other targets`, class: 'act-more' }, ...others),
     ];
   }
 

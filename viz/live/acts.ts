@@ -11,6 +11,7 @@ import {
 } from '../../sim/faults/intervention.ts';
 import type { MessageTypeName } from '../../sim/faults/message_types.ts';
 import type { Lane } from '../../sim/trace/run_info.ts';
+import { later, t, translated } from '../model/text.ts';
 
 export interface Act extends FaultAct {
   /** A form asks for the particulars first, and begins with this; `actions` is then only the plainest of its kind. */
@@ -62,7 +63,7 @@ export function targetName(target: Target, { names }: Shape): string {
   if (target.kind === 'member') return names.get(target.member) ?? '';
   if (target.kind === 'client') return names.get(target.endpoint) ?? '';
   if (target.kind === 'link') return `${names.get(target.from) ?? ''} \u2192 ${names.get(target.to) ?? ''}`;
-  return 'the cluster';
+  return t`the cluster`;
 }
 
 /** Everything that can be done to a target, in the order of the menu. Each fault says itself what it offers (sim/faults). */
@@ -76,7 +77,7 @@ export function actsOn(target: Target, shape: Shape): readonly Act[] {
   const isProcess = ({ group }: Act): boolean => group === 'Process';
   return [
     ...own.filter(isProcess),
-    ...(shape.clients.length === 0 ? [] : callActs('Ask it, through a client', 1, member, ['put', 'get'])),
+    ...(shape.clients.length === 0 ? [] : callActs(t`Ask it, through a client`, 1, member, ['put', 'get'])),
     ...partitionActs(member, shape),
     ...own.filter((act) => !isProcess(act)),
   ];
@@ -103,11 +104,11 @@ function inOrder(acts: readonly Act[]): Act[] {
 
 /** What clients are asked for most; the form has the rest. */
 const plainCalls: readonly (readonly [ClientCall, string])[] = [
-  [{ kind: 'put', key: 'a', value: '1' }, 'put a key'],
-  [{ kind: 'get', key: 'a' }, 'get a key'],
-  [{ kind: 'delete', key: 'a' }, 'delete a key'],
-  [{ kind: 'watch', key: 'a' }, 'watch a key'],
-  [{ kind: 'grant', lease: 1, ttlSeconds: 5, keep: true }, 'grant a lease'],
+  [{ kind: 'put', key: 'a', value: '1' }, later('put a key')],
+  [{ kind: 'get', key: 'a' }, later('get a key')],
+  [{ kind: 'delete', key: 'a' }, later('delete a key')],
+  [{ kind: 'watch', key: 'a' }, later('watch a key')],
+  [{ kind: 'grant', lease: 1, ttlSeconds: 5, keep: true }, later('grant a lease')],
 ];
 
 function callActs(group: string, client: number, via: number, kinds: readonly ClientCall['kind'][]): Act[] {
@@ -115,7 +116,7 @@ function callActs(group: string, client: number, via: number, kinds: readonly Cl
     .filter(([{ kind }]) => kinds.includes(kind))
     .map(([request, words]) => ({
       id: `call-${request.kind}`,
-      words: `${words} \u2026`,
+      words: `${translated(words)} \u2026`,
       group,
       actions: [{ kind: 'call', client, request }],
       asks: { kind: request.kind, client, via },
@@ -137,7 +138,7 @@ function partitionActs(member: number, { machines, clients, names }: Shape): Act
   if (others.length > 0)
     acts.push({
       id: 'isolate',
-      words: 'isolate from the other members',
+      words: t`isolate from the other members`,
       group,
       actions: apart([member], others),
     });
@@ -147,7 +148,7 @@ function partitionActs(member: number, { machines, clients, names }: Shape): Act
       const rest = others.filter((other) => other !== mate);
       acts.push({
         id: `with-${mate}`,
-        words: `partition: ${names.get(member)} ${names.get(mate)} | the others`,
+        words: t`partition: ${names.get(member)} ${names.get(mate)} | the others`,
         group,
         actions: apart([member, mate], rest),
       });
@@ -155,7 +156,7 @@ function partitionActs(member: number, { machines, clients, names }: Shape): Act
   if (clients.length > 0)
     acts.push({
       id: 'no-clients',
-      words: 'cut off from every client',
+      words: t`cut off from every client`,
       group,
       actions: apart([member], clients),
     });
@@ -163,7 +164,7 @@ function partitionActs(member: number, { machines, clients, names }: Shape): Act
   if (everyone.length > 0)
     acts.push({
       id: 'mend',
-      words: 'mend its links',
+      words: t`mend its links`,
       group,
       actions: [
         { kind: 'mend', from: [member], to: everyone },
@@ -177,11 +178,11 @@ function clientActs(endpoint: number, { machines }: Shape): Act[] {
   const client = endpoint - machines.length;
   const group = 'Client';
   return [
-    ...callActs('Ask it to', client, 0, ['put', 'get', 'delete', 'watch', 'grant']),
-    { id: 'cut-off', words: 'cut off from every member', group, actions: apart([endpoint], machines) },
+    ...callActs(t`Ask it to`, client, 0, ['put', 'get', 'delete', 'watch', 'grant']),
+    { id: 'cut-off', words: t`cut off from every member`, group, actions: apart([endpoint], machines) },
     {
       id: 'mend',
-      words: 'mend its links',
+      words: t`mend its links`,
       group,
       actions: [
         { kind: 'mend', from: [endpoint], to: machines },
@@ -201,10 +202,10 @@ function linkActs(link: Extract<Target, { kind: 'link' }>, { names, machines }: 
   const { type: _, ...bare } = link;
   return inOrder([
     ...actsWith(isRaft ? link : bare),
-    { id: 'drop-both', words: `drop every message, also ${back}`, group, actions: apart(from, to) },
+    { id: 'drop-both', words: t`drop every message, also ${back}`, group, actions: apart(from, to) },
     {
       id: 'mend',
-      words: 'mend, and as all other links',
+      words: t`mend, and as all other links`,
       group,
       actions: [
         { kind: 'mend', from, to },
@@ -218,7 +219,7 @@ function splitActs({ machines }: Shape): Act[] {
   const half = Math.floor(machines.length / 2);
   const split: Act = {
     id: 'split',
-    words: 'partition into two halves',
+    words: t`partition into two halves`,
     group: 'Cluster',
     actions: apart(machines.slice(0, half), machines.slice(half)),
   };
@@ -230,16 +231,16 @@ function wholeActs({ machines, clients }: Shape): Act[] {
   return [
     {
       id: 'power',
-      words: 'power loss of all members',
+      words: t`power loss of all members`,
       group,
       actions: machines.map((member) => ({ kind: 'crash', member, mode: 'drop' })),
     },
     {
       id: 'start',
-      words: 'start every member that is down',
+      words: t`start every member that is down`,
       group,
       actions: machines.map((member) => ({ kind: 'restart', member })),
     },
-    ...(clients.length === 0 ? [] : callActs('Ask a client to', 1, 0, ['put', 'get', 'watch'])),
+    ...(clients.length === 0 ? [] : callActs(t`Ask a client to`, 1, 0, ['put', 'get', 'watch'])),
   ];
 }

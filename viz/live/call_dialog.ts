@@ -2,6 +2,7 @@
 import type { ClientCall } from '../../sim/faults/client.ts';
 import type { InterventionAction } from '../../sim/faults/intervention.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
+import { later, t, translated } from '../model/text.ts';
 import type { CallStart, Shape } from './acts.ts';
 
 export interface CallRequest {
@@ -34,7 +35,7 @@ export class CallDialog {
     const kind = h(
       'select',
       { id: 'call-kind' },
-      ...callKinds.map(([each, words]) => h('option', { value: each }, words)),
+      ...callKinds.map(([each, words]) => h('option', { value: each }, translated(words))),
     );
     kind.value = start.kind;
     const kindNow = (): CallKind => kind.value as CallKind;
@@ -42,13 +43,13 @@ export class CallDialog {
     const goOn = h('input', { id: 'call-go-on', type: 'checkbox', checked: this.goesOn });
     const form = h('form', { method: 'dialog' });
     form.append(
-      h('h2', { id: 'call-title' }, 'Ask a client'),
-      h('p', { class: 'quiet' }, `${when}. It is one more line in the list of what was done.`),
+      h('h2', { id: 'call-title' }, t`Ask a client`),
+      h('p', { class: 'quiet' }, t`${when}. It is one more line in the list of what was done.`),
       h(
         'div',
         { class: 'call-who' },
-        h('label', { for: 'call-client' }, h('span', {}, 'Client'), client),
-        h('label', { for: 'call-kind' }, h('span', {}, 'is asked to'), kind),
+        h('label', { for: 'call-client' }, h('span', {}, t`Client`), client),
+        h('label', { for: 'call-kind' }, h('span', {}, t`is asked to`), kind),
       ),
       fields.element,
       ...(rests
@@ -57,15 +58,15 @@ export class CallDialog {
               'label',
               { for: 'call-go-on', class: 'check' },
               goOn,
-              h('span', {}, 'and the run goes on until there is an answer'),
+              h('span', {}, t`and the run goes on until there is an answer`),
             ),
           ]
         : []),
       h(
         'div',
         { class: 'dialog-buttons' },
-        h('button', { type: 'submit', class: 'main', value: 'ask' }, 'Ask'),
-        h('button', { type: 'submit', class: 'plain', value: '', formnovalidate: true }, 'Cancel'),
+        h('button', { type: 'submit', class: 'main', value: 'ask' }, t`Ask`),
+        h('button', { type: 'submit', class: 'plain', value: '', formnovalidate: true }, t`Cancel`),
       ),
     );
     form.addEventListener('submit', (event) => {
@@ -89,14 +90,14 @@ type CallKind = ClientCall['kind'];
 
 /** In the order of the form's list. */
 const callKinds: readonly (readonly [CallKind, string])[] = [
-  ['put', 'put a key'],
-  ['get', 'get a key'],
-  ['range', 'get the keys that begin with'],
-  ['delete', 'delete a key'],
-  ['watch', 'watch a key'],
-  ['grant', 'grant a lease'],
-  ['stopKeeping', 'keep a lease no more'],
-  ['revoke', 'revoke a lease'],
+  ['put', later('put a key')],
+  ['get', later('get a key')],
+  ['range', later('get the keys that begin with')],
+  ['delete', later('delete a key')],
+  ['watch', later('watch a key')],
+  ['grant', later('grant a lease')],
+  ['stopKeeping', later('keep a lease no more')],
+  ['revoke', later('revoke a lease')],
 ];
 
 type FieldName = 'key' | 'value' | 'lease' | 'ttlSeconds' | 'keep' | 'prefix' | 'serializable' | 'via';
@@ -157,14 +158,14 @@ class CallForm {
     this.inputs.key.maxLength = 1024;
     this.inputs.value.maxLength = 16_384;
     const words: Readonly<Record<FieldName, string>> = {
-      key: 'Key',
-      value: 'Value',
-      lease: 'Lease (a number)',
-      ttlSeconds: 'Seconds to live',
-      keep: 'and keep it: the client renews it in the background',
-      prefix: 'and every key that begins so',
-      serializable: 'serializable: the member answers by itself, which may be old',
-      via: 'Which member',
+      key: t`Key`,
+      value: t`Value`,
+      lease: t`Lease (a number)`,
+      ttlSeconds: t`Seconds to live`,
+      keep: t`and keep it: the client renews it in the background`,
+      prefix: t`and every key that begins so`,
+      serializable: t`serializable: the member answers by itself, which may be old`,
+      via: t`Which member`,
     };
     this.labels = new Map(
       (Object.keys(this.inputs) as FieldName[]).map((name) => {
@@ -184,15 +185,15 @@ class CallForm {
     const { key, lease, via: member } = this.inputs;
     const had = member.value;
     member.replaceChildren(
-      h('option', { value: '' }, 'whichever the client talks to'),
-      ...[...members].map(([number, name]) => h('option', { value: number }, `${name}, and no other`)),
+      h('option', { value: '' }, t`whichever the client talks to`),
+      ...[...members].map(([number, name]) => h('option', { value: number }, t`${name}, and no other`)),
     );
     member.value = via > 0 ? String(via) : had;
     for (const [name, label] of this.labels) label.hidden = !fieldsOf[kind].includes(name);
     key.required = kind !== 'range';
-    key.placeholder = kind === 'range' ? 'nothing: every key' : '';
+    key.placeholder = kind === 'range' ? t`nothing: every key` : '';
     lease.required = kind !== 'put' && fieldsOf[kind].includes('lease');
-    lease.placeholder = kind === 'put' ? 'none' : '';
+    lease.placeholder = kind === 'put' ? t`none` : '';
     if (lease.required && lease.value === '') lease.value = '1';
   }
 

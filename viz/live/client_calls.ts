@@ -5,6 +5,7 @@ import { argument, Kind } from '../../sim/trace/kinds.ts';
 import { momentText } from '../../sim/trace/moment_text.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import type { RunModel } from '../model/run_model.ts';
+import { later, t, translated } from '../model/text.ts';
 import type { CallStart, Shape } from './acts.ts';
 import type { CallDialog, CallRequest } from './call_dialog.ts';
 import type { LiveRun } from './live_run.ts';
@@ -34,7 +35,7 @@ export class ClientCalls {
   /** `live`: the run that it is done to, now; undefined: it is done to the run that is shown, at `atNs`, as a fork. */
   open(start: CallStart, shape: Shape, live: LiveRun | undefined, atNs: number): void {
     const moment = momentText(Math.round(live?.nowNs ?? atNs));
-    const when = live === undefined ? `From ${moment} on, as a fork` : `Now, at ${moment}`;
+    const when = live === undefined ? t`From ${moment} on, as a fork` : t`Now, at ${moment}`;
     const choose = (request: CallRequest): void => {
       const { action } = request;
       if (live === undefined) this.host.askFork([action], `c${action.client}`, atNs);
@@ -42,7 +43,7 @@ export class ClientCalls {
     };
     this.form()
       .then((form) => form.open(start, shape, when, live?.going === false, choose))
-      .catch((error: unknown) => this.host.complain(`There is no form to ask with: ${String(error)}`));
+      .catch((error: unknown) => this.host.complain(t`There is no form to ask with: ${String(error)}`));
   }
 
   /** Fetches the form before somebody asks for it: in a live run one types right after the key for it. */
@@ -104,22 +105,22 @@ class Answers {
 
 /** The answer to what is asked at this event of the run; `open` as long as there is none. */
 function answerOf(model: RunModel, event: number, action: AskedAction): Answer {
-  const { long: words } = interventionWords([action]);
+  const words = translated(interventionWords([action]).long);
   const [effect] = model.effects.of(event);
   if (action.request.kind === 'watch') return { words, ...heard(model, event, effect) };
-  if (action.request.kind === 'stopKeeping') return { event, words, result: 'done', state: 'ok' };
+  if (action.request.kind === 'stopKeeping') return { event, words, result: t`done`, state: 'ok' };
   const operation = effect === undefined ? undefined : model.operations.byId(model.trace.arg(effect, 0));
-  if (operation === undefined) return { event, words, result: 'asked', state: 'open' };
+  if (operation === undefined) return { event, words, result: t`asked`, state: 'open' };
   const { returnEvent, invokeEvent, startNs, endNs, status } = operation;
-  if (returnEvent < 0) return { event: invokeEvent, words, result: 'no answer yet', state: 'open' };
+  if (returnEvent < 0) return { event: invokeEvent, words, result: t`no answer yet`, state: 'open' };
   const took = durationText(endNs - startNs);
-  const result = `${operation.result}, after ${took}`;
+  const result = t`${translated(operation.result)}, after ${took}`;
   return { event: returnEvent, words, result, state: status === 0 ? 'ok' : 'failed' };
 }
 
 function heard(model: RunModel, event: number, opened: number | undefined): Omit<Answer, 'words'> {
   const { trace } = model;
-  if (opened === undefined) return { event, result: 'asked', state: 'open' };
+  if (opened === undefined) return { event, result: t`asked`, state: 'open' };
   const watch = trace.arg(opened, watchNumber);
   let count = 0;
   let last = opened;
@@ -129,12 +130,15 @@ function heard(model: RunModel, event: number, opened: number | undefined): Omit
     count += events;
     if (events > 0) last = row;
   }
-  if (count === 0) return { event: opened, result: 'has heard of nothing yet', state: 'open' };
+  if (count === 0) return { event: opened, result: t`has heard of nothing yet`, state: 'open' };
   const { events = [] } = JSON.parse(trace.text(last, watchText)) as { readonly events?: readonly string[] };
-  const newest = (events.at(-1) ?? '').replace(/@(\d+)$/, 'at revision $1');
+  const newest = (events.at(-1) ?? '').replace(
+    /@(\d+)$/,
+    (_, revision: string) => t`at revision ${revision}`,
+  );
   return {
     event: last,
-    result: `${count === 1 ? '1 event' : `${count} events`}, the last: ${newest}`,
+    result: t`${count} events, the last: ${newest}`,
     state: 'ok',
   };
 }
@@ -152,15 +156,16 @@ function lastAsked({ trace }: RunModel): number {
 /** So many are enough to see what came of what one has just asked. */
 const shownMax = 6;
 
-const hint =
-  'Nobody has asked for anything yet: \u201cPut, get \u2026\u201d (P) asks a client, and its answer stands here.';
+const hint = later(
+  'Nobody has asked for anything yet: \u201cPut, get \u2026\u201d (P) asks a client, and its answer stands here.',
+);
 
 /** What clients were asked for by hand and what came of it, below the live run's bar. A click selects the event. */
 export function answerList(live: LiveRun, go: (event: number) => void): HTMLElement {
   const answers = new Answers();
   const list = h('ol');
-  const place = { class: 'answers', role: 'log', 'aria-label': 'What clients were asked for', tabindex: 0 };
-  const nothing = h('li', { class: 'quiet' }, hint);
+  const place = { class: 'answers', role: 'log', 'aria-label': t`What clients were asked for`, tabindex: 0 };
+  const nothing = h('li', { class: 'quiet' }, translated(hint));
   const shown = new Map<string, HTMLElement>();
   const render = (): void => {
     const rows = answers.of(live.model, shownMax).map((answer) => {
@@ -188,7 +193,7 @@ function answerRow({ event, words, result, state }: Answer, go: (event: number) 
     {
       type: 'button',
       class: `answer ${state}`,
-      title: `${words}: ${result}. Show it on the timeline`,
+      title: t`${words}: ${result}. Show it on the timeline`,
       onclick: () => go(event),
     },
     h('b', {}, words),

@@ -2,6 +2,7 @@
 import { type Intervention, interventionWords, isWord } from '../../sim/faults/intervention.ts';
 import { momentText } from '../../sim/trace/moment_text.ts';
 import { button, type Child, h, replaceChildren } from '../drawing/dom.ts';
+import { later, t, translated } from '../model/text.ts';
 import type { ForkRest } from '../model/worker_protocol.ts';
 import { type Branch, type ForkChoice, hasNearest, type LoadedRun, type Workshop } from './workshop.ts';
 
@@ -49,18 +50,18 @@ export class ForksDialog {
   private render(whyNot: string | null): void {
     const { branches, underway } = this.workshop;
     this.say(whyNot ?? '');
-    const close = button('\u00d7', 'Close', () => this.element.close(), 'close');
+    const close = button('\u00d7', t`Close`, () => this.element.close(), 'close');
     replaceChildren(
       this.element,
-      h('div', { class: 'head-line' }, h('h2', { id: 'forks-title' }, 'Runs and forks'), close),
+      h('div', { class: 'head-line' }, h('h2', { id: 'forks-title' }, t`Runs and forks`), close),
       this.words,
       ...(branches === null ? [] : [this.tree(whyNot !== null)]),
       ...(underway === null
         ? []
-        : [h('p', { class: 'quiet' }, `${underway.name} is live; finish it, and it is one of these.`)]),
+        : [h('p', { class: 'quiet' }, t`${underway.name} is live; finish it, and it is one of these.`)]),
       ...(branches === null || underway !== null || whyNot !== null ? [] : this.done(branches.shown)),
       underway === null ? this.comparing(branches?.shown ?? null, whyNot) : null,
-      h('h3', {}, 'Keep it'),
+      h('h3', {}, t`Keep it`),
       this.saving(),
     );
   }
@@ -70,7 +71,7 @@ export class ForksDialog {
     const rows = (branches?.inTree ?? []).map((branch) => {
       const { info } = branch.run.model;
       const shown = underway === null && branch.id === branches?.shown.id;
-      const left = branch.parent < 0 ? '' : `from ${moment(branch.atNs)}`;
+      const left = branch.parent < 0 ? '' : t`from ${moment(branch.atNs)}`;
       return h(
         'li',
         { style: `--depth: ${branches?.depthOf(branch) ?? 0}`, ...(shown ? { 'aria-current': 'true' } : {}) },
@@ -79,17 +80,17 @@ export class ForksDialog {
         h(
           'span',
           { class: info.verdict.passed ? 'fork-passed' : 'fork-violated' },
-          info.verdict.passed ? '\u2713 passed' : '\u2717 violated',
+          info.verdict.passed ? t`\u2713 passed` : t`\u2717 violated`,
         ),
         h('code', {}, info.digest.slice(0, 8)),
         shown
-          ? h('span', { class: 'quiet' }, 'shown')
+          ? h('span', { class: 'quiet' }, t`shown`)
           : h(
               'span',
               { class: 'fork-buttons' },
-              button('Show', `Show ${branch.name}`, () => this.actions.show(branch)),
+              button(t`Show`, t`Show ${branch.name}`, () => this.actions.show(branch)),
               underway === null
-                ? button('Compare', `Compare with ${branch.name}`, () => this.actions.compare(branch))
+                ? button(t`Compare`, t`Compare with ${branch.name}`, () => this.actions.compare(branch))
                 : null,
             ),
       );
@@ -99,9 +100,9 @@ export class ForksDialog {
       : h(
           'p',
           { class: 'quiet' },
-          'A right click on a lane, a message or a name, or A, changes a run from there on.',
+          t`A right click on a lane, a message or a name, or A, changes a run from there on.`,
         );
-    return h('div', {}, h('ul', { class: 'fork-list', 'aria-label': 'Runs' }, ...rows), hint);
+    return h('div', {}, h('ul', { class: 'fork-list', 'aria-label': t`Runs` }, ...rows), hint);
   }
 
   private done({ run }: Branch<LoadedRun>): Child[] {
@@ -109,11 +110,11 @@ export class ForksDialog {
     const rows = interventions.slice(0, shownMax).map((each, at) => this.doneRow(each, at));
     const more = interventions.length - rows.length;
     return [
-      h('h3', {}, 'What was done in it'),
+      h('h3', {}, t`What was done in it`),
       interventions.length === 0
-        ? h('p', { class: 'quiet' }, 'Nothing.')
-        : h('ul', { class: 'done-list', tabindex: 0, 'aria-label': 'What was done' }, ...rows),
-      more > 0 ? h('p', { class: 'quiet' }, `and ${more} more`) : null,
+        ? h('p', { class: 'quiet' }, t`Nothing.`)
+        : h('ul', { class: 'done-list', tabindex: 0, 'aria-label': t`What was done` }, ...rows),
+      more > 0 ? h('p', { class: 'quiet' }, t`and ${more} more`) : null,
     ];
   }
 
@@ -124,17 +125,17 @@ export class ForksDialog {
       { class: 'dialog-buttons' },
       can
         ? button(
-            'Find the nearest passing run',
-            'The run without the planted bug, or with one of these fewer, that passes, and the comparison with it',
+            t`Find the nearest passing run`,
+            t`The run without the planted bug, or with one of these fewer, that passes, and the comparison with it`,
             this.actions.nearest,
           )
         : null,
-      button('Compare with a file', 'Compare with a file: a trace that was saved', this.actions.file),
+      button(t`Compare with a file`, t`Compare with a file: a trace that was saved`, this.actions.file),
     );
   }
 
   private doneRow(each: Intervention, at: number): HTMLElement {
-    const { long } = interventionWords([each]);
+    const long = translated(interventionWords([each]).long);
     return h(
       'li',
       {},
@@ -143,7 +144,9 @@ export class ForksDialog {
       // What was only said can't be left undone.
       isWord(each)
         ? null
-        : button('Leave out', `Leave out: ${long}, at ${moment(each.atNs)}`, () => this.actions.leaveOut(at)),
+        : button(t`Leave out`, t`Leave out: ${long}, at ${moment(each.atNs)}`, () =>
+            this.actions.leaveOut(at),
+          ),
     );
   }
 
@@ -152,22 +155,22 @@ export class ForksDialog {
     return h(
       'div',
       { class: 'dialog-buttons' },
-      button('Trace', 'Save the trace: detcd replay runs it again, and finds the same digest', () =>
+      button(t`Trace`, t`Save the trace: detcd replay runs it again, and finds the same digest`, () =>
         save('trace'),
       ),
-      button('Scenario', 'Save what was done as a scenario of its own: detcd run takes it', () =>
+      button(t`Scenario`, t`Save what was done as a scenario of its own: detcd run takes it`, () =>
         save('scenario'),
       ),
-      button('Test', 'Save this very run as a test of vitest', () => save('test')),
-      button('Link', 'Copy a link to this run and view (L)', link),
+      button(t`Test`, t`Save this very run as a test of vitest`, () => save('test')),
+      button(t`Link`, t`Copy a link to this run and view (L)`, link),
     );
   }
 }
 
 const rests: readonly (readonly [ForkRest, string])[] = [
-  ['recorded', 'what was recorded happens as it did'],
-  ['nothing', 'nothing but what I do'],
-  ['nemesis', "the scenario's script goes on and sees the changed world"],
+  ['recorded', later('what was recorded happens as it did')],
+  ['nothing', later('nothing but what I do')],
+  ['nemesis', later("the scenario's script goes on and sees the changed world")],
 ];
 
 /** Asks how a fork is to go on. */
@@ -182,19 +185,19 @@ export class ForkDialog {
         'label',
         {},
         h('input', { type: 'radio', name: 'rest', value: rest, checked: at === 0 }),
-        h('span', {}, words),
+        h('span', {}, translated(words)),
       ),
     );
     form.append(
       h('h2', { id: 'fork-title' }, title),
-      h('label', { for: 'fork-name' }, 'Name of the fork', field),
-      h('fieldset', {}, h('legend', {}, 'After that'), ...options),
+      h('label', { for: 'fork-name' }, t`Name of the fork`, field),
+      h('fieldset', {}, h('legend', {}, t`After that`), ...options),
       h(
         'div',
         { class: 'dialog-buttons' },
-        h('button', { type: 'submit', class: 'main', value: 'live' }, 'Go on live from there'),
-        h('button', { type: 'submit', class: 'plain', value: 'end' }, 'Run to the end'),
-        h('button', { type: 'submit', class: 'plain', value: '', formnovalidate: true }, 'Cancel'),
+        h('button', { type: 'submit', class: 'main', value: 'live' }, t`Go on live from there`),
+        h('button', { type: 'submit', class: 'plain', value: 'end' }, t`Run to the end`),
+        h('button', { type: 'submit', class: 'plain', value: '', formnovalidate: true }, t`Cancel`),
       ),
     );
     form.addEventListener('submit', (event) => {

@@ -8,7 +8,7 @@ import { arityOfKind } from '../../sim/trace/kinds.ts';
 import { columnsOf } from '../model/build_columns.ts';
 import { modelOfColumns, type RunModel } from '../model/run_model.ts';
 import { workerClass } from '../model/run_source.ts';
-import { reasonOf } from '../model/text.ts';
+import { reasonOf, t } from '../model/text.ts';
 import type {
   ForkPoint,
   LiveState,
@@ -42,7 +42,7 @@ export function pauseAfter(tookMs: number): number {
 }
 
 export function speedText(speed: number): string {
-  return speed < 1 ? `${Math.round(speed * 1000)} virtual ms a second` : `${speed} virtual s a second`;
+  return speed < 1 ? t`${Math.round(speed * 1000)} virtual ms a second` : t`${speed} virtual s a second`;
 }
 
 // --- the run
@@ -306,7 +306,7 @@ class Simulator {
   constructor() {
     const Made = workerClass();
     if (Made === undefined)
-      throw new Error('this page can only show recorded runs; live runs need `detcd view`');
+      throw new Error(t`this page can only show recorded runs; live runs need \`detcd view\``);
     this.worker = new Made();
     this.worker.addEventListener('message', ({ data }: MessageEvent<WorkerMessage>) => {
       if (data.type === 'progress') return;
@@ -315,7 +315,7 @@ class Simulator {
       else next?.resolve(data);
     });
     this.worker.addEventListener('error', (event) => {
-      const error = new Error(event.message || 'the worker that runs scenarios could not be started');
+      const error = new Error(event.message || t`the worker that runs scenarios could not be started`);
       for (const { reject } of this.waiting.splice(0)) reject(error);
     });
   }
@@ -347,6 +347,6 @@ class Simulator {
 
   close(): void {
     this.worker.terminate();
-    for (const { reject } of this.waiting.splice(0)) reject(new Error('the live run was closed'));
+    for (const { reject } of this.waiting.splice(0)) reject(new Error(t`the live run was closed`));
   }
 }

@@ -11,7 +11,7 @@ import type { Session } from '../drawing/session.ts';
 import type { Timeline } from '../drawing/timeline.ts';
 import { leaderOf } from '../model/members.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { reasonOf } from '../model/text.ts';
+import { reasonOf, t, translated } from '../model/text.ts';
 import type { CompareControl } from '../panels/compare.ts';
 import { ActMenu, laneTarget, placeAt, placeOfEvent } from './act_menu.ts';
 import {
@@ -86,9 +86,19 @@ export class RunControls {
     this.openMenu(place?.target ?? { kind: 'cluster' }, place?.atNs ?? this.shownNs(), null);
   }
 
-  /** The menu for a machine of the stage. */
-  actOn(lane: number, atNs: number): void {
-    this.openMenu(laneTarget(this.view.session.model, lane, atNs), atNs, null);
+  /** The menu for a machine of the stage, or for its link to another one. With a delay, that link gets it, both ways. */
+  actOn(lane: number, atNs: number, to = 0, delayMs = 0): void {
+    const { model } = this.view.session;
+    const target: Target = to === 0 ? laneTarget(model, lane, atNs) : { kind: 'link', from: lane, to };
+    if (delayMs === 0) return this.openMenu(target, atNs, null);
+    const settings = { delayMinNs: delayMs * 1e6 };
+    const actions: Act['actions'] = [
+      { kind: 'link', from: [lane], to: [to], settings },
+      { kind: 'link', from: [to], to: [lane], settings },
+    ];
+    if (this.workshop.underway === null)
+      this.askFork(actions, targetName(target, shapeOf(model.info.lanes)), atNs);
+    else void this.actNow(actions);
   }
 
   /** The form for a client's own call: of the client whose event is selected, or at the member; now if the run is live, else as a fork. */
@@ -96,7 +106,7 @@ export class RunControls {
     const { session } = this.view;
     const place = placeOfEvent(session.model, session.selected);
     const { machines, clients } = shapeOf(session.model.info.lanes);
-    if (clients.length === 0) return this.words.complain('This run has no clients.');
+    if (clients.length === 0) return this.words.complain(t`This run has no clients.`);
     const target = place?.target;
     const client = target?.kind === 'client' ? target.endpoint - machines.length : 1;
     this.openCall(
@@ -122,18 +132,18 @@ export class RunControls {
     const { workshop, view, words } = this;
     const away = (): void => this.forks?.element.close();
     return new Made(workshop, {
-      show: (branch) => words.attempt('opening', () => workshop.show(branch)),
+      show: (branch) => words.attempt(t`opening`, () => workshop.show(branch)),
       compare: (branch) => {
         away();
         view.compare.with(branch.run.model, branch.name);
       },
       leaveOut: (at) =>
-        words.attempt('running it again', () => workshop.leaveOut(at, `without ${this.doneWords(at)}`)),
+        words.attempt(t`running it again`, () => workshop.leaveOut(at, t`without ${this.doneWords(at)}`)),
       nearest: () => {
         away();
         this.compareWithNearest();
       },
-      save: (what) => words.attempt('saving', () => this.save(what)),
+      save: (what) => words.attempt(t`saving`, () => this.save(what)),
       link: view.copyLink,
       file: () => {
         away();
@@ -162,7 +172,7 @@ export class RunControls {
   private mismatch(): HTMLElement[] {
     const { mismatch } = this.workshop;
     if (mismatch === null) return [];
-    return [h('p', { class: 'link-mismatch', role: 'alert' }, h('strong', {}, 'Another run. '), mismatch)];
+    return [h('p', { class: 'link-mismatch', role: 'alert' }, h('strong', {}, t`Another run. `), mismatch)];
   }
 
   private bar(): HTMLElement[] {
@@ -177,7 +187,7 @@ export class RunControls {
       } else if (!live.going) session.tell('rest');
     });
     this.calls.prepare();
-    const finish = (): void => this.words.attempt('judging', () => this.workshop.finish());
+    const finish = (): void => this.words.attempt(t`judging`, () => this.workshop.finish());
     const actions = { act: () => this.actHere(), ask: () => this.askClient(), finish };
     return [liveBar(live, actions), answerList(live, this.view.go)];
   }
@@ -221,7 +231,7 @@ export class RunControls {
     const shape = shapeOf(model.info.lanes);
     const live = this.workshop.underway?.live;
     const when =
-      past || live === undefined ? `from ${moment(atNs)} on, as a fork` : `now, at ${moment(live.nowNs)}`;
+      past || live === undefined ? t`from ${moment(atNs)} on, as a fork` : t`now, at ${moment(live.nowNs)}`;
     // Now a member may be something else than it was where one has clicked.
     const meant =
       target.kind === 'member'
@@ -234,7 +244,7 @@ export class RunControls {
     }));
     if (live !== undefined && !past)
       more.unshift({
-        words: `at ${moment(atNs)}, as a fork`,
+        words: t`at ${moment(atNs)}, as a fork`,
         open: () => this.openMenu(meant, atNs, at, true),
       });
     this.menu.open({
@@ -276,15 +286,15 @@ export class RunControls {
     const live = this.workshop.underway?.live;
     if (live === undefined) return false;
     const done = await live.act(actions);
-    const words = interventionWords(actions).long;
+    const words = translated(interventionWords(actions).long);
     this.view.say(
-      done > 0 ? `${words}, at ${moment(live.nowNs)}` : `Nothing happened: ${words} makes no sense now`,
+      done > 0 ? t`${words}, at ${moment(live.nowNs)}` : t`Nothing happened: ${words} makes no sense now`,
     );
     return done > 0;
   }
 
   private askFork(actions: Act['actions'], target: string, atNs: number): void {
-    const words = interventionWords(actions).long;
+    const words = translated(interventionWords(actions).long);
     void Promise.all([import('./fork_dialogs.ts'), this.workshop.whyNot()]).then(
       ([{ ForkDialog: Made }, why]) => {
         if (why !== null) return this.words.complain(why);
@@ -292,8 +302,8 @@ export class RunControls {
           this.dialog = new Made();
           this.dialogs.append(this.dialog.element);
         }
-        this.dialog.open(`Change ${target} at ${moment(atNs)}`, words, (choice) =>
-          this.words.attempt('going back', () =>
+        this.dialog.open(t`Change ${target} at ${moment(atNs)}`, words, (choice) =>
+          this.words.attempt(t`going back`, () =>
             this.workshop.fork(this.view.session.model, atNs, actions, choice),
           ),
         );
@@ -304,11 +314,11 @@ export class RunControls {
   private compareWithNearest(): void {
     const { workshop, view, words } = this;
     const stop = new AbortController();
-    const doing = 'looking for the nearest passing run';
+    const doing = t`looking for the nearest passing run`;
     const { bugs } = view.session.model.info.options;
     const nameOf = (at: number): string =>
-      `without ${at < 0 ? `the planted ${bugs.join(', ')}` : this.doneWords(at)}`;
-    const tell = (runs: number, of: number): void => words.tell(`${doing}: ${runs} of ${of} tried`);
+      t`without ${at < 0 ? t`the planted ${bugs.join(', ')}` : this.doneWords(at)}`;
+    const tell = (runs: number, of: number): void => words.tell(t`${doing}: ${runs} of ${of} tried`);
     words.attempt(
       doing,
       async () => {
@@ -321,7 +331,7 @@ export class RunControls {
 
   private doneWords(at: number): string {
     const done = this.view.session.model.info.interventions[at];
-    return done === undefined ? '' : `${interventionWords([done]).long} at ${moment(done.atNs)}`;
+    return done === undefined ? '' : t`${translated(interventionWords([done]).long)} at ${moment(done.atNs)}`;
   }
 
   private async save(what: SavedForm): Promise<void> {
@@ -334,7 +344,7 @@ export class RunControls {
       return;
     }
     const entry = (await this.workshop.catalogue()).find(({ name }) => name === info.scenario);
-    if (entry === undefined) throw new Error(`this page's build has no scenario "${info.scenario}"`);
+    if (entry === undefined) throw new Error(t`this page's build has no scenario "${info.scenario}"`);
     const { scenarioFile, testFile } = await import('./story_file.ts');
     const saved: SavedText = (what === 'scenario' ? scenarioFile : testFile)(info, entry, branch);
     if (saved.kind === 'none') throw new Error(saved.why);
@@ -352,7 +362,7 @@ interface OtherPlace {
 class WorkStatus {
   private readonly complaint = h('p', { class: 'work-words', role: 'alert', hidden: true });
   private readonly said = h('p', { role: 'status' });
-  private readonly stopper = h('button', { type: 'button', class: 'plain' }, 'Stop');
+  private readonly stopper = h('button', { type: 'button', class: 'plain' }, t`Stop`);
   private readonly doing = h('div', { class: 'work-doing', hidden: true }, this.said, this.stopper);
   readonly elements = [this.complaint, this.doing];
   private readonly otherPlace: () => OtherPlace | null;
@@ -371,7 +381,7 @@ class WorkStatus {
   /** One thing after the other: what is asked for meanwhile is not done. With `stop` a person can end it, and hears no complaint. */
   attempt(doing: string, work: () => Promise<void>, stop?: AbortController): void {
     if (this.busy) {
-      this.tell('Wait: what was asked for before is still being done.');
+      this.tell(t`Wait: what was asked for before is still being done.`);
       return;
     }
     this.busy = true;
@@ -422,18 +432,18 @@ function liveBar(live: LiveRun, actions: LiveBarActions): HTMLElement {
   const words = h('span', { class: 'live-words', role: 'status' });
   const select = h(
     'select',
-    { 'aria-label': 'Speed' },
+    { 'aria-label': t`Speed` },
     ...speeds.map((speed) => h('option', { value: speed }, speedText(speed))),
   );
   select.value = String(live.speed);
   select.addEventListener('change', () => live.setSpeed(Number(select.value)));
   go.addEventListener('click', () => toggle(live));
-  const step = button('Step', 'Go on until something happens (Y)', () => void live.step());
-  const act = button('Do something \u2026', 'Crash, cut, slow down \u2026 (A)', actions.act);
-  const ask = button('Put, get \u2026', 'Ask a client: put, get, watch, a lease (P)', actions.ask);
-  const finish = button('Finish and judge', 'End the run here and check every promise', actions.finish);
+  const step = button(t`Step`, t`Go on until something happens (Y)`, () => void live.step());
+  const act = button(t`Do something \u2026`, t`Crash, cut, slow down \u2026 (A)`, actions.act);
+  const ask = button(t`Put, get \u2026`, t`Ask a client: put, get, watch, a lease (P)`, actions.ask);
+  const finish = button(t`Finish and judge`, t`End the run here and check every promise`, actions.finish);
   const render = (): void => {
-    go.textContent = live.going ? 'Pause' : 'Go on';
+    go.textContent = live.going ? t`Pause` : t`Go on`;
     go.disabled = live.over;
     step.disabled = live.going || live.over;
     act.disabled = live.over;
@@ -445,8 +455,8 @@ function liveBar(live: LiveRun, actions: LiveBarActions): HTMLElement {
   render();
   return h(
     'section',
-    { class: 'live-bar', 'aria-label': 'Live run' },
-    h('span', { class: 'live-mark' }, 'live'),
+    { class: 'live-bar', 'aria-label': t`Live run` },
+    h('span', { class: 'live-mark' }, t`live`),
     go,
     step,
     select,
@@ -466,8 +476,8 @@ function toggle(live: LiveRun): void {
 function stateWords({ mistake, over, model }: LiveRun): string {
   if (mistake !== '') return mistake;
   const [broken] = model.info.verdict.violations;
-  if (broken !== undefined) return `${broken.check} broke: ${broken.sentence}`;
-  return over ? 'the time is up: finish it to have it judged' : '';
+  if (broken !== undefined) return t`${translated(broken.check)} broke: ${translated(broken.sentence)}`;
+  return over ? t`the time is up: finish it to have it judged` : '';
 }
 
 function button(text: string, label: string, act: () => void): HTMLButtonElement {
@@ -477,9 +487,9 @@ function button(text: string, label: string, act: () => void): HTMLButtonElement
 /** What somebody who does not see the lanes should hear of a live run that has gone on; '' for nothing. */
 export function liveNews(before: RunModel, after: RunModel): string {
   const [broken] = after.info.verdict.violations.slice(before.info.verdict.violations.length);
-  if (broken !== undefined) return `${broken.check} broke: ${broken.sentence}`;
+  if (broken !== undefined) return t`${translated(broken.check)} broke: ${translated(broken.sentence)}`;
   const [old, now] = [leaderOf(before), leaderOf(after)];
-  if (now === null) return old === null ? '' : 'Nobody leads';
+  if (now === null) return old === null ? '' : t`Nobody leads`;
   if (now.member === old?.member && now.term === old.term) return '';
-  return `n${now.member} leads in term ${now.term}`;
+  return t`n${now.member} leads in term ${now.term}`;
 }

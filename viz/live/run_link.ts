@@ -7,6 +7,7 @@ import { parsedJson } from '../../sim/trace/outside.ts';
 import type { ClientLoad, RunInfo } from '../../sim/trace/run_info.ts';
 import { inflated } from '../model/load_protocol.ts';
 import { knobWords, linkWords, liveOptions } from '../model/run_source.ts';
+import { t } from '../model/text.ts';
 import type { RunSpec } from '../model/worker_protocol.ts';
 
 /** Of the form of links. */
@@ -35,12 +36,12 @@ export function specOf({ scenario, seed, options, interventions }: RunInfo): Req
 /** Why the page can't run it again, in a sentence; null if it can. */
 export function whyNotRunnable({ scenario, options }: RunInfo, known: readonly string[]): string | null {
   if (known.length === 0)
-    return 'This page can only show recorded runs: the simulator is not part of it. `detcd view` opens one that has it.';
+    return t`This page can only show recorded runs: the simulator is not part of it. \`detcd view\` opens one that has it.`;
   if (options.source !== undefined)
-    return `This run is of a scenario of its own (${options.source.file}), which the page does not have. \`detcd fork\` can change it.`;
+    return t`This run is of a scenario of its own (${options.source.file}), which the page does not have. \`detcd fork\` can change it.`;
   if (options.imported !== undefined)
-    return 'This run started on imported directories, which the page does not have. `detcd fork` can change it.';
-  if (!known.includes(scenario)) return `This page's build has no scenario "${scenario}".`;
+    return t`This run started on imported directories, which the page does not have. \`detcd fork\` can change it.`;
+  if (!known.includes(scenario)) return t`This page's build has no scenario "${scenario}".`;
   return null;
 }
 
@@ -80,12 +81,12 @@ export function linkMismatch(address: URL, found: Pick<RunInfo, 'build' | 'diges
   const words = linkWords(address);
   const expected = words.get('digest') ?? '';
   if (expected === '' || found.digest.startsWith(expected)) return null;
-  const build = words.get('build') ?? 'unknown';
+  const build = words.get('build') ?? t`unknown`;
   const builds =
     build === found.build
-      ? `Both say that they are build ${build}, so one of them is not what was published.`
-      : `It was made with build ${build}; this page is build ${found.build}.`;
-  return `This is not the run that the link was made from: its digest begins with ${expected}, this one's is ${found.digest}. ${builds}`;
+      ? t`Both say that they are build ${build}, so one of them is not what was published.`
+      : t`It was made with build ${build}; this page is build ${found.build}.`;
+  return t`This is not the run that the link was made from: its digest begins with ${expected}, this one's is ${found.digest}. ${builds}`;
 }
 
 /**
@@ -135,17 +136,17 @@ export async function unpack(packed: string): Promise<PackedList> {
     value = parsedJson(new TextDecoder().decode(await inflated(bytesOf(packed), 'deflate')));
   } catch {
     throw new PackedListError(
-      'iv: expected a list of interventions, found text that is cut short or damaged',
+      t`iv: expected a list of interventions, found text that is cut short or damaged`,
     );
   }
   if (!isPacked(value))
-    throw new PackedListError('iv: expected a list of interventions, found something else');
+    throw new PackedListError(t`iv: expected a list of interventions, found something else`);
   const [forms, rows, load] = value;
   let atNs = 0;
   const interventions = rows.map(([place, sinceNs, ...values]) => {
     const [kind, ...names] = forms[place] ?? [];
     if (kind === undefined || names.length !== values.length)
-      throw new PackedListError('iv: expected every intervention to have a form of the list');
+      throw new PackedListError(t`iv: expected every intervention to have a form of the list`);
     atNs += sinceNs;
     return { atNs, kind, ...Object.fromEntries(names.map((name, at) => [name, values[at]])) };
   }) as unknown as readonly Intervention[];

@@ -1,6 +1,7 @@
 /** What was done to a run as a file of its own: a scenario for the command line, or a test. Fetched when somebody saves one. */
 import { faultOf, type Intervention } from '../../sim/faults/intervention.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
+import { t } from '../model/text.ts';
 import type { CatalogueEntry } from '../model/worker_protocol.ts';
 
 /** A file to save, or why there can be none. */
@@ -55,13 +56,13 @@ export function testFile(info: RunInfo, entry: CatalogueEntry, branch: string): 
 
 function whyNoStory(info: RunInfo): string | null {
   if (registerLoads[info.scenario] === undefined && !isIdle(info))
-    return `the clients of ${info.scenario} do what a file of its own can't say; save the trace`;
+    return t`the clients of ${info.scenario} do what a file of its own can't say; save the trace`;
   if (info.options.load !== undefined)
-    return "only a part of its clients' load is left, which a file of its own can't say; save the trace";
+    return t`only a part of its clients' load is left, which a file of its own can't say; save the trace`;
   const unsaid = info.interventions.find((done) => storyLine(done) === null);
   return unsaid === undefined
     ? null
-    : `it has ${unsaid.kind}, which a scenario's story has no word for; save the trace`;
+    : t`it has ${unsaid.kind}, which a scenario's story has no word for; save the trace`;
 }
 
 /** Its clients do nothing by themselves. */

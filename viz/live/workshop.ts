@@ -12,6 +12,7 @@ import { leaderOf } from '../model/members.ts';
 import { readRunFile } from '../model/read_run_file.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { ask, liveScenarios, runLive } from '../model/run_source.ts';
+import { t } from '../model/text.ts';
 import type { CatalogueEntry, ForkPoint, ForkRest, WorkerMessage } from '../model/worker_protocol.ts';
 import type { LiveRun } from './live_run.ts';
 import { liveDurationMs, type LiveStart } from './live_start.ts';
@@ -86,7 +87,7 @@ export class Workshop {
   /** A run was loaded: what was made of another is gone. */
   adopt(run: LoadedRun, address: URL): void {
     this.leave();
-    this.branches = new Branches('the run', run);
+    this.branches = new Branches(t`the run`, run);
     this.mismatch = linkMismatch(address, run.model.info);
   }
 
@@ -110,7 +111,7 @@ export class Workshop {
       await live.until((model) => leaderOf(model) !== null, electionNsMax);
     // Meanwhile the person may have gone elsewhere.
     if (left !== this.left) live.close();
-    this.underway = { live, name: 'the live run', atNs: 0, parent: -1 };
+    this.underway = { live, name: t`the live run`, atNs: 0, parent: -1 };
     return live.model;
   }
 
@@ -120,7 +121,7 @@ export class Workshop {
     const { branches } = this;
     if (this.underway !== null) return null;
     if (branches === null)
-      return 'A lesson has its runs to itself: go on from its end, live, and change what you like there.';
+      return t`A lesson has its runs to itself: go on from its end, live, and change what you like there.`;
     return whyNotRunnable(branches.shown.run.model.info, names);
   }
 
@@ -134,7 +135,7 @@ export class Workshop {
     const { interventions, ...spec } = specOf(shown.info);
     const endNs = (spec.options.durationMs ?? 0) * 1e6;
     if (atNs >= endNs)
-      throw new Error(`a fork must be before the end of the load, at ${durationText(endNs)}`);
+      throw new Error(t`a fork must be before the end of the load, at ${durationText(endNs)}`);
     await this.keepLive();
     const durationMs = how === 'live' ? liveDurationMs : spec.options.durationMs;
     const point: ForkPoint = { atNs: Math.max(1, Math.round(atNs)), rest, recorded: interventions };
@@ -205,7 +206,7 @@ export class Workshop {
     stop: AbortSignal,
   ): Promise<Branch<LoadedRun>> {
     const { branches } = this;
-    if (branches === null) throw new Error('There is no run.');
+    if (branches === null) throw new Error(t`There is no run.`);
     const { shown } = branches;
     const { info } = shown.run.model;
     const spec = specOf(info);
@@ -232,7 +233,7 @@ export class Workshop {
   /** The file of what is shown: of a live run, as far as it is. */
   async file(): Promise<LoadedRun> {
     if (this.underway !== null) return loaded(await this.underway.live.finish());
-    if (this.branches === null) throw new Error('There is no run.');
+    if (this.branches === null) throw new Error(t`There is no run.`);
     return this.branches.shown.run;
   }
 }
@@ -280,7 +281,7 @@ export class Branches<Run> {
 
   show(id: number): Branch<Run> {
     const branch = this.all[id];
-    if (branch === undefined) throw new RangeError(`there is no run ${id}`);
+    if (branch === undefined) throw new RangeError(t`there is no run ${id}`);
     this.shownId = id;
     return branch;
   }
@@ -318,6 +319,6 @@ export function without(
   at: number,
 ): { readonly interventions: readonly Intervention[]; readonly atNs: number } {
   const left = list[at];
-  if (left === undefined) throw new RangeError(`there is no intervention ${at}`);
+  if (left === undefined) throw new RangeError(t`there is no intervention ${at}`);
   return { interventions: list.toSpliced(at, 1), atNs: left.atNs };
 }

@@ -16,10 +16,10 @@ import { messageSentence, typeOf } from './messages.ts';
 import { clientNote, noteWords } from './notes.ts';
 import { fieldsOf, type Operation } from './operations.ts';
 import type { RunModel } from './run_model.ts';
-import { plainName } from './text.ts';
+import { plainName, t, translated } from './text.ts';
 
 export function laneName(model: RunModel, lane: number): string {
-  return model.info.lanes.find((candidate) => candidate.id === lane)?.name ?? `lane ${lane}`;
+  return model.info.lanes.find((candidate) => candidate.id === lane)?.name ?? t`lane ${lane}`;
 }
 
 const at = (kind: string, name: string): number => argument(kind as never, name);
@@ -33,19 +33,19 @@ export function eventSentence(model: RunModel, event: number): string {
   const arg = (position: number): number => trace.arg(event, position);
   switch (trace.kinds[event]) {
     case Kind.boot:
-      return arg(0) > 1 ? `${lane} starts again (start ${arg(0)})` : `${lane} starts`;
+      return arg(0) > 1 ? t`${lane} starts again (start ${arg(0)})` : t`${lane} starts`;
     case Kind.recovered:
-      return `${lane} recovered ${arg(0)} entries from its log${arg(3) > 0 ? ` behind its snapshot at ${arg(3)}` : ''}, commit ${arg(1)}${arg(2) > 0 ? `; ${arg(2)} bytes of torn tail cut off` : ''}`;
+      return t`${lane} recovered ${arg(0)} entries from its log${arg(3) > 0 ? t` behind its snapshot at ${arg(3)}` : ''}, commit ${arg(1)}${arg(2) > 0 ? t`; ${arg(2)} bytes of torn tail cut off` : ''}`;
     case Kind.crash:
-      return `${lane} crashes (${crashModeNames[arg(3)] ?? 'unknown mode'}): ${arg(0)} unsynced sectors kept, ${arg(1)} lost, ${arg(2)} files torn${trace.text(event, 4) === '' ? '' : `: ${trace.text(event, 4)}`}`;
+      return t`${lane} crashes (${crashModeNames[arg(3)] ?? t`unknown mode`}): ${arg(0)} unsynced sectors kept, ${arg(1)} lost, ${arg(2)} files torn${trace.text(event, 4) === '' ? '' : `: ${trace.text(event, 4)}`}`;
     case Kind.pause:
-      return `${lane} is paused`;
+      return t`${lane} is paused`;
     case Kind.resume:
-      return `${lane} goes on`;
+      return t`${lane} goes on`;
     case Kind.stopped:
-      return `${lane} has ended, as it was asked to`;
+      return t`${lane} has ended, as it was asked to`;
     case Kind.failed:
-      return `${lane} failed: ${trace.text(event, 0)}`;
+      return t`${lane} failed: ${trace.text(event, 0)}`;
     default:
       return (
         raftSentence(model, event, lane) ??
@@ -60,27 +60,27 @@ function raftSentence(model: RunModel, event: number, lane: string): string | nu
   const arg = (position: number): number => trace.arg(event, position);
   switch (trace.kinds[event]) {
     case Kind.role: {
-      const role = plainName(roleNames[arg(0)] ?? `role ${arg(0)}`);
-      const leader = arg(2) > 0 && roleNames[arg(0)] !== 'leader' ? ` of n${arg(2)}` : '';
-      return `${lane} is ${role}${leader} in term ${arg(1)}`;
+      const role = translated(plainName(roleNames[arg(0)] ?? t`role ${arg(0)}`));
+      const leader = arg(2) > 0 && roleNames[arg(0)] !== 'leader' ? t` of n${arg(2)}` : '';
+      return t`${lane} is ${role}${leader} in term ${arg(1)}`;
     }
     case Kind.vote:
       return arg(1) === 0
-        ? `${lane} has no vote in term ${arg(0)} yet`
-        : `${lane} votes for n${arg(1)} in term ${arg(0)}`;
+        ? t`${lane} has no vote in term ${arg(0)} yet`
+        : t`${lane} votes for n${arg(1)} in term ${arg(0)}`;
     case Kind.append: {
       const last = arg(0) + arg(1) - 1;
-      const range = arg(1) === 1 ? `entry ${arg(0)}` : `entries ${arg(0)} to ${last}`;
-      return `${lane} appends ${range} of term ${arg(2)} to its log (${arg(3)} bytes)`;
+      const range = arg(1) === 1 ? t`entry ${arg(0)}` : t`entries ${arg(0)} to ${last}`;
+      return t`${lane} appends ${range} of term ${arg(2)} to its log (${arg(3)} bytes)`;
     }
     case Kind.commit:
-      return `${lane} knows that entries up to ${arg(0)} are committed`;
+      return t`${lane} knows that entries up to ${arg(0)} are committed`;
     case Kind.apply:
-      return `${lane} has applied entries up to ${arg(0)}; revision ${arg(1)}`;
+      return t`${lane} has applied entries up to ${arg(0)}; revision ${arg(1)}`;
     case Kind.snapshotSaved:
-      return `${lane} has a durable snapshot of its state at index ${arg(0)}, term ${arg(1)}`;
+      return t`${lane} has a durable snapshot of its state at index ${arg(0)}, term ${arg(1)}`;
     case Kind.snapshotInstalled:
-      return `a snapshot from the leader replaces the state of ${lane}: index ${arg(0)}, term ${arg(1)}, revision ${arg(2)}`;
+      return t`a snapshot from the leader replaces the state of ${lane}: index ${arg(0)}, term ${arg(1)}, revision ${arg(2)}`;
     default:
       return null;
   }
@@ -92,22 +92,22 @@ function diskSentence(model: RunModel, event: number, lane: string): string | nu
   const file = (): string => shortPath(trace.text(event, 0));
   switch (trace.kinds[event]) {
     case Kind.write:
-      return `${lane} writes ${arg(2)} bytes to ${file()} at ${arg(1)}: not durable yet`;
+      return t`${lane} writes ${arg(2)} bytes to ${file()} at ${arg(1)}: not durable yet`;
     case Kind.syncStart: {
       const done = effects.of(event).find((effect) => trace.kinds[effect] === Kind.syncDone);
-      const took = done === undefined ? 'never done' : `takes ${between(model, event, done)}`;
-      return `${lane} syncs ${file()} (${arg(1)} bytes), ${took}`;
+      const took = done === undefined ? t`never done` : t`takes ${between(model, event, done)}`;
+      return t`${lane} syncs ${file()} (${arg(1)} bytes), ${took}`;
     }
     case Kind.syncDone:
       return arg(1) === 0
-        ? `${file()} is durable on ${lane}`
-        : `sync of ${file()} failed on ${lane}: ${diskErrorNames[arg(1)] ?? 'error'}`;
+        ? t`${file()} is durable on ${lane}`
+        : t`sync of ${file()} failed on ${lane}: ${diskErrorNames[arg(1)] ?? t`error`}`;
     case Kind.rename:
-      return `${lane} renames ${file()} to ${shortPath(trace.text(event, 1))}`;
+      return t`${lane} renames ${file()} to ${shortPath(trace.text(event, 1))}`;
     case Kind.truncate:
-      return `${lane} truncates ${file()} to ${arg(1)} bytes`;
+      return t`${lane} truncates ${file()} to ${arg(1)} bytes`;
     case Kind.remove:
-      return `${lane} removes ${file()}`;
+      return t`${lane} removes ${file()}`;
     case Kind.diskFault:
       return diskFaultSentence(lane, trace.text(event, 0), trace.text(event, 1), arg(2), arg(3));
     default:
@@ -116,10 +116,10 @@ function diskSentence(model: RunModel, event: number, lane: string): string | nu
 }
 
 function diskFaultSentence(lane: string, fault: string, path: string, offset: number, bytes: number): string {
-  const place = path === '' ? '' : ` in ${shortPath(path)}`;
-  const size = bytes === 1 ? '1 byte' : `${bytes} bytes`;
-  const range = bytes === 0 ? '' : offset === 0 ? `, ${size}` : `, ${size} at ${offset}`;
-  return `disk fault on ${lane}: ${fault}${place}${range}`;
+  const place = path === '' ? '' : t` in ${shortPath(path)}`;
+  const size = t`${bytes} bytes`;
+  const range = bytes === 0 ? '' : offset === 0 ? `, ${size}` : t`, ${size} at ${offset}`;
+  return t`disk fault on ${lane}: ${fault}${place}${range}`;
 }
 
 function otherSentence(model: RunModel, event: number, lane: string): string {
@@ -138,46 +138,47 @@ function otherSentence(model: RunModel, event: number, lane: string): string {
       if (noted !== null) return noteWords(noted);
       const flag = model.flags.find((candidate) => candidate.events.includes(event));
       const head = {
-        fault: 'fault',
-        repair: 'repair',
-        violation: 'violation',
-        goal: 'reached',
-        note: 'note',
+        fault: t`fault`,
+        repair: t`repair`,
+        violation: t`violation`,
+        goal: t`reached`,
+        note: t`note`,
       };
       if (flag === undefined) return lane;
       const asked = flag.kind === 'note' && trace.kinds[event] === Kind.intervene;
-      return `${asked ? 'asked' : head[flag.kind]}: ${flag.words}`;
+      return `${asked ? t`asked` : head[flag.kind]}: ${translated(flag.words)}`;
     }
     case Kind.peerCall:
-      return `${lane} asks ${laneName(model, trace.arg(event, 0))}: ${trace.text(event, 1)}`;
+      return t`${lane} asks ${laneName(model, trace.arg(event, 0))}: ${trace.text(event, 1)}`;
     case Kind.peerAnswer:
-      return `${lane} answers ${laneName(model, trace.arg(event, 0))}: ${trace.text(event, 1)}`;
+      return t`${lane} answers ${laneName(model, trace.arg(event, 0))}: ${trace.text(event, 1)}`;
     case Kind.watched: {
-      const count = trace.arg(event, 2);
-      const events = count === 1 ? '1 event' : `${count} events`;
-      return `${lane} hears of ${events} on watch ${trace.arg(event, 0)}, up to revision ${trace.arg(event, 1)}`;
+      const events = t`${trace.arg(event, 2)} events`;
+      return t`${lane} hears of ${events} on watch ${trace.arg(event, 0)}, up to revision ${trace.arg(event, 1)}`;
     }
     case Kind.log:
-      return `${lane} logs (${logLevelNames[trace.arg(event, 0)] ?? ''}): ${trace.text(event, 1)}`;
+      return t`${lane} logs (${logLevelNames[trace.arg(event, 0)] ?? ''}): ${trace.text(event, 1)}`;
     default:
-      return `${lane}: ${plainName(kindSchemas[trace.kinds[event] as number]?.name ?? 'event')}`;
+      return `${lane}: ${translated(plainName(kindSchemas[trace.kinds[event] as number]?.name ?? 'event'))}`;
   }
 }
 
 export function operationSentence(model: RunModel, id: number): string {
   const operation = model.operations.byId(id);
-  if (operation === undefined) return `operation ${id}`;
-  const illegal = operation.illegal === '' ? '' : `. Illegal: ${operation.illegal}`;
+  if (operation === undefined) return t`operation ${id}`;
+  const illegal = operation.illegal === '' ? '' : t`. Illegal: ${translated(operation.illegal)}`;
   return `${callSentence(model, operation)}${illegal}`;
 }
 
 /** The call and its answer, without a judgement. */
 export function callSentence(model: RunModel, operation: Operation): string {
   const took = durationText(operation.endNs - operation.startNs);
-  const answered = operation.result.startsWith('=') ? ` ${operation.result}` : `: ${operation.result}`;
-  const result = operation.result === '' ? ', never answered' : `${answered}, after ${took}`;
+  const answered = operation.result.startsWith('=')
+    ? ` ${operation.result}`
+    : `: ${translated(operation.result)}`;
+  const result = operation.result === '' ? t`, never answered` : t`${answered}, after ${took}`;
   const order =
-    operation.order > 0 ? `; number ${operation.order} of ${operation.orderOf} on ${operation.key}` : '';
+    operation.order > 0 ? t`; number ${operation.order} of ${operation.orderOf} on ${operation.key}` : '';
   return `${laneName(model, operation.lane)}: ${operation.words}${result}${order}`;
 }
 
@@ -187,26 +188,27 @@ function between(model: RunModel, a: number, b: number): string {
 
 /** The last two parts of a path say enough in a sentence. */
 function shortPath(path: string): string {
-  return path === '' ? 'its directory' : path.split('/').slice(-2).join('/');
+  return path === '' ? t`its directory` : path.split('/').slice(-2).join('/');
 }
 
 /** What a member is at a moment, and for how long: "n2 is follower of n1 in term 3, for 1.2 s". */
 export function spanSentence(model: RunModel, lane: number, atNs: number, name: string): string {
   const life = model.lives.get(lane);
   const gap = life?.gaps.find((candidate) => candidate.startNs <= atNs && candidate.endNs > atNs);
-  if (gap !== undefined) return `${name} is ${gap.kind} for ${durationText(gap.endNs - gap.startNs)}`;
+  if (gap !== undefined)
+    return t`${name} is ${translated(gap.kind)} for ${durationText(gap.endNs - gap.startNs)}`;
   const span = life && spanAt(life.roles, atNs);
-  if (span === undefined) return `${name} has not started`;
-  const role = plainName(roleNames[span.role] ?? '');
-  const leader = span.leader > 0 && roleNames[span.role] !== 'leader' ? ` of n${span.leader}` : '';
+  if (span === undefined) return t`${name} has not started`;
+  const role = translated(plainName(roleNames[span.role] ?? ''));
+  const leader = span.leader > 0 && roleNames[span.role] !== 'leader' ? t` of n${span.leader}` : '';
   const cut = cutWords(model, lane, atNs);
-  return `${name} is ${role}${leader} in term ${span.term} for ${durationText(span.endNs - span.startNs)}${cut}`;
+  return t`${name} is ${role}${leader} in term ${span.term} for ${durationText(span.endNs - span.startNs)}${cut}`;
 }
 
 function cutWords(model: RunModel, lane: number, atNs: number): string {
   const number = model.members.findIndex((member) => member.id === lane) + 1;
   const cut = model.cuts.find((candidate) => candidate.startNs <= atNs && candidate.endNs > atNs);
-  return cut?.cutOff.includes(number) === true ? `; cut: ${cut.words}` : '';
+  return cut?.cutOff.includes(number) === true ? t`; cut: ${translated(cut.words)}` : '';
 }
 
 const lanes = new Set(['from', 'to']);
@@ -240,10 +242,10 @@ function fieldText(model: RunModel, field: string, value: unknown): string {
 }
 
 function valueText(model: RunModel, name: string, value: number, text: () => string): string {
-  if (textArguments.has(name)) return text() === '' ? 'none' : text();
+  if (textArguments.has(name)) return text() === '' ? t`none` : text();
   if (name === 'type') return typeOf(value, model.messages.ownTypes).name;
   if (lanes.has(name)) return laneName(model, value);
-  if (members.has(name)) return value === 0 ? 'none' : `n${value}`;
-  if (name === 'reject') return value === 1 ? 'yes' : 'no';
+  if (members.has(name)) return value === 0 ? t`none` : `n${value}`;
+  if (name === 'reject') return value === 1 ? t`yes` : t`no`;
   return argumentNames[name]?.[value] ?? value.toLocaleString('en-US');
 }

@@ -12,6 +12,7 @@
  */
 import { durationText } from '../../sim/faults/fault.ts';
 import { argument, dropReasons, Kind, ownMessageTypes } from '../../sim/trace/kinds.ts';
+import { later, t, translated } from './text.ts';
 import { type Effects, eventsOf, lowerBound, type TimeIndex, type TraceView } from './trace.ts';
 
 /** What a message is for. One hue per group; heartbeats are thin and grey because they are most of the traffic. */
@@ -40,32 +41,32 @@ function messageType(
 
 /** By the numbers of raftpb.MessageType. */
 const types: readonly MessageType[] = [
-  messageType('MsgHup', 'start of an election', 'vote'),
-  messageType('MsgBeat', 'heartbeat tick', 'heartbeat'),
-  messageType('MsgProp', 'proposal', 'append'),
-  messageType('MsgApp', 'append', 'append'),
-  messageType('MsgAppResp', 'append response', 'append', true),
-  messageType('MsgVote', 'vote request', 'vote'),
-  messageType('MsgVoteResp', 'vote response', 'vote', true),
-  messageType('MsgSnap', 'snapshot', 'snapshot'),
-  messageType('MsgHeartbeat', 'heartbeat', 'heartbeat'),
-  messageType('MsgHeartbeatResp', 'heartbeat response', 'heartbeat', true),
-  messageType('MsgUnreachable', 'report of an unreachable member', 'append'),
-  messageType('MsgSnapStatus', 'snapshot status', 'snapshot', true),
-  messageType('MsgCheckQuorum', 'quorum check', 'heartbeat'),
-  messageType('MsgTransferLeader', 'leadership transfer', 'vote'),
-  messageType('MsgTimeoutNow', 'order to campaign now', 'vote'),
-  messageType('MsgReadIndex', 'read index request', 'read'),
-  messageType('MsgReadIndexResp', 'read index response', 'read', true),
-  messageType('MsgPreVote', 'pre-vote request', 'vote', false, true),
-  messageType('MsgPreVoteResp', 'pre-vote response', 'vote', true, true),
+  messageType('MsgHup', later('start of an election'), 'vote'),
+  messageType('MsgBeat', later('heartbeat tick'), 'heartbeat'),
+  messageType('MsgProp', later('proposal'), 'append'),
+  messageType('MsgApp', later('append'), 'append'),
+  messageType('MsgAppResp', later('append response'), 'append', true),
+  messageType('MsgVote', later('vote request'), 'vote'),
+  messageType('MsgVoteResp', later('vote response'), 'vote', true),
+  messageType('MsgSnap', later('snapshot'), 'snapshot'),
+  messageType('MsgHeartbeat', later('heartbeat'), 'heartbeat'),
+  messageType('MsgHeartbeatResp', later('heartbeat response'), 'heartbeat', true),
+  messageType('MsgUnreachable', later('report of an unreachable member'), 'append'),
+  messageType('MsgSnapStatus', later('snapshot status'), 'snapshot', true),
+  messageType('MsgCheckQuorum', later('quorum check'), 'heartbeat'),
+  messageType('MsgTransferLeader', later('leadership transfer'), 'vote'),
+  messageType('MsgTimeoutNow', later('order to campaign now'), 'vote'),
+  messageType('MsgReadIndex', later('read index request'), 'read'),
+  messageType('MsgReadIndexResp', later('read index response'), 'read', true),
+  messageType('MsgPreVote', later('pre-vote request'), 'vote', false, true),
+  messageType('MsgPreVoteResp', later('pre-vote response'), 'vote', true, true),
 ];
 
 /** Numbers of our own, above raftpb's, for what travels between clients and members. */
 const requestType = 40;
 const responseType = 41;
-const clientRequest = messageType('request', 'client request', 'client');
-const clientResponse = messageType('response', 'client response', 'client', true);
+const clientRequest = messageType('request', later('client request'), 'client');
+const clientResponse = messageType('response', later('client response'), 'client', true);
 
 /** `own`: names that a system of one's own gave its messages (`RunInfo.messageTypes`). */
 export function typeOf(number: number, own: readonly string[] = []): MessageType {
@@ -73,7 +74,7 @@ export function typeOf(number: number, own: readonly string[] = []): MessageType
   if (number === responseType) return clientResponse;
   const name = own[number - ownMessageTypes.first];
   if (name !== undefined) return messageType(name, name, 'append');
-  return types[number] ?? messageType(`type ${number}`, `message of type ${number}`, 'append');
+  return types[number] ?? messageType(`type ${number}`, t`message of type ${number}`, 'append');
 }
 
 export const Outcome = { delivered: 0, dropped: 1, inFlight: 2 } as const;
@@ -344,13 +345,13 @@ const requestDropReason = argument('requestDrop', 'reason');
 const requestOperation = argument('requestSend', 'operation');
 
 const reasonWords: Readonly<Record<string, string>> = {
-  loss: 'the network lost it',
-  partition: 'the link was cut',
-  targetDown: 'the receiver was down',
-  queueFull: 'the queue was full',
-  corrupt: 'it was corrupted on its way',
-  restarted: 'the receiver had restarted',
-  reset: 'its connection was reset',
+  loss: later('the network lost it'),
+  partition: later('the link was cut'),
+  targetDown: later('the receiver was down'),
+  queueFull: later('the queue was full'),
+  corrupt: later('it was corrupted on its way'),
+  restarted: later('the receiver had restarted'),
+  reset: later('its connection was reset'),
 };
 
 const isOwn = (type: number): boolean => type >= ownMessageTypes.first;
@@ -359,28 +360,28 @@ const isOwn = (type: number): boolean => type >= ownMessageTypes.first;
 export function messageChip(trace: TraceView, messages: MessageTable, row: number): string {
   const send = messages.sendEvents[row] as number;
   const type = messages.types[row] as number;
-  if (trace.kinds[send] !== Kind.send) return `op ${trace.arg(send, requestOperation)}`;
+  if (trace.kinds[send] !== Kind.send) return t`op ${trace.arg(send, requestOperation)}`;
   const { name, words } = typeOf(type, messages.ownTypes);
   if (isOwn(type)) return words;
   const term = trace.arg(send, sendTerm);
   const index = trace.arg(send, sendIndex);
   const entries = trace.arg(send, sendEntries);
-  const reject = trace.arg(send, sendReject) === 1 ? ' no' : '';
+  const reject = trace.arg(send, sendReject) === 1 ? t` no` : '';
   switch (name) {
     case 'MsgApp':
-      return entries > 0 ? `append ${index} +${entries}` : `append ${index}`;
+      return entries > 0 ? t`append ${index} +${entries}` : t`append ${index}`;
     case 'MsgAppResp':
-      return `ack ${index}${reject}`;
+      return t`ack ${index}${reject}`;
     case 'MsgVote':
-      return `vote? term ${term}`;
+      return t`vote? term ${term}`;
     case 'MsgVoteResp':
-      return reject === '' ? 'vote yes' : 'vote no';
+      return reject === '' ? t`vote yes` : t`vote no`;
     case 'MsgPreVote':
-      return `pre-vote? term ${term}`;
+      return t`pre-vote? term ${term}`;
     case 'MsgPreVoteResp':
-      return reject === '' ? 'pre-vote yes' : 'pre-vote no';
+      return reject === '' ? t`pre-vote yes` : t`pre-vote no`;
     default:
-      return words;
+      return translated(words);
   }
 }
 
@@ -393,38 +394,37 @@ export function messageSentence(
 ): string {
   const send = messages.sendEvents[row] as number;
   const { words } = typeOf(messages.types[row] as number, messages.ownTypes);
-  const ends = `${nameOf(messages.from[row] as number)} to ${nameOf(messages.to[row] as number)}`;
-  const copy = messages.copies[row] === 1 ? ' (a second copy)' : '';
-  return `${words} from ${ends}${copy}, ${fateWords(trace, messages, row)}${detailWords(trace, send)}`;
+  const [from, to] = [nameOf(messages.from[row] as number), nameOf(messages.to[row] as number)];
+  const copy = messages.copies[row] === 1 ? t` (a second copy)` : '';
+  return t`${translated(words)} from ${from} to ${to}${copy}, ${fateWords(trace, messages, row)}${detailWords(trace, send)}`;
 }
 
 function fateWords(trace: TraceView, messages: MessageTable, row: number): string {
   const flight = durationText((messages.endNs[row] as number) - (messages.sentNs[row] as number));
-  if (messages.outcomes[row] === Outcome.inFlight) return 'still on its way when the run ended';
-  if (messages.outcomes[row] === Outcome.delivered) return `${flight} on its way`;
-  return `lost: ${dropWords(trace, messages.endEvents[row] as number)}`;
+  if (messages.outcomes[row] === Outcome.inFlight) return t`still on its way when the run ended`;
+  if (messages.outcomes[row] === Outcome.delivered) return t`${flight} on its way`;
+  return t`lost: ${dropWords(trace, messages.endEvents[row] as number)}`;
 }
 
 /** Why a drop event happened, in words. */
 function dropWords(trace: TraceView, event: number): string {
   const position = trace.kinds[event] === Kind.drop ? dropReason : requestDropReason;
   const reason = dropReasons[trace.arg(event, position)] ?? '';
-  return reasonWords[reason] ?? 'for an unknown reason';
+  return translated(reasonWords[reason] ?? later('for an unknown reason'));
 }
 
 function detailWords(trace: TraceView, send: number): string {
-  if (trace.kinds[send] !== Kind.send) return ` (operation ${trace.arg(send, requestOperation)})`;
+  if (trace.kinds[send] !== Kind.send) return t` (operation ${trace.arg(send, requestOperation)})`;
   // What a system says of its own message is a line of the log right behind it.
   if (isOwn(trace.arg(send, argument('send', 'type'))))
     return trace.kinds[send + 1] === Kind.log && trace.causes[send + 1] === send
       ? `: ${trace.text(send + 1, argument('log', 'text'))}`
       : '';
   const entries = trace.arg(send, sendEntries);
-  const parts = [`term ${trace.arg(send, sendTerm)}`];
-  if (trace.arg(send, sendIndex) > 0) parts.push(`index ${trace.arg(send, sendIndex)}`);
-  if (entries > 0)
-    parts.push(`${entries} ${entries === 1 ? 'entry' : 'entries'} of ${trace.arg(send, sendBytes)} bytes`);
-  if (trace.arg(send, sendReject) === 1) parts.push('rejected');
+  const parts = [t`term ${trace.arg(send, sendTerm)}`];
+  if (trace.arg(send, sendIndex) > 0) parts.push(t`index ${trace.arg(send, sendIndex)}`);
+  if (entries > 0) parts.push(t`${entries} entries of ${trace.arg(send, sendBytes)} bytes`);
+  if (trace.arg(send, sendReject) === 1) parts.push(t`rejected`);
   return `; ${parts.join(', ')}`;
 }
 

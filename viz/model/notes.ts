@@ -4,7 +4,7 @@
  */
 import { Kind } from '../../sim/trace/kinds.ts';
 import type { Lane } from '../../sim/trace/run_info.ts';
-import { plainName } from './text.ts';
+import { plainName, t } from './text.ts';
 import { eventsOf, type TimeIndex, TimeIndexBuilder, type TraceView } from './trace.ts';
 
 /** What a client's script wrote down of what it did or saw: "c6 v2-watch-cleared {...}". There may be thousands. */
@@ -59,7 +59,7 @@ const silent = /^id$|Ns$|Sequence$/;
 export function noteWords({ client, topic, data }: ClientNote): string {
   const values = [...valuesOf(data)].slice(0, valuesMax);
   const told = values.length === 0 ? '' : `; ${values.join(', ')}`;
-  return `${client} notes: ${topic.replaceAll('-', ' ')}${told}`;
+  return t`${client} notes: ${topic.replaceAll('-', ' ')}${told}`;
 }
 
 /** Those that say something, from the outside inwards. */

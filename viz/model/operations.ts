@@ -11,6 +11,7 @@
 import { argument, operationKindNames, statusNames } from '../../sim/trace/kinds.ts';
 import { inSeconds } from '../../sim/trace/moment_text.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
+import { later } from './text.ts';
 import { eventsOf, lowerBound, type TraceView } from './trace.ts';
 
 export const Status = { ok: 0, fail: 1, unknown: 2 } as const;
@@ -348,7 +349,7 @@ function resultWords(kind: number, status: number, text: string): string {
   };
   const said = fields.error ?? fields.message ?? fields.value;
   if (statusNames[status] !== 'ok') {
-    const verb = statusNames[status] === 'fail' ? 'failed' : 'unknown';
+    const verb = statusNames[status] === 'fail' ? later('failed') : later('unknown');
     return typeof said === 'string' && said !== '' ? `${verb}: ${said}` : verb;
   }
   const flag = fields.swapped ?? fields.deleted ?? fields.succeeded ?? fields.value;
@@ -356,11 +357,11 @@ function resultWords(kind: number, status: number, text: string): string {
     case 'get':
       return `= ${valueWords(fields.value)}`;
     case 'delete':
-      return flag === false ? 'nothing to delete' : 'deleted';
+      return flag === false ? later('nothing to delete') : later('deleted');
     case 'compareAndSwap':
-      return flag === false ? 'not swapped' : 'swapped';
+      return flag === false ? later('not swapped') : later('swapped');
     default:
-      return typeof fields.words === 'string' ? fields.words : 'done';
+      return typeof fields.words === 'string' ? fields.words : later('done');
   }
 }
 

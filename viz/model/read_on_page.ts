@@ -4,15 +4,16 @@ import { JsonLinesReader } from '../../sim/trace/json_lines.ts';
 import { buildColumns } from './build_columns.ts';
 import { type Progress, unpack, turn } from './load_protocol.ts';
 import type { RunColumns } from './run_model.ts';
+import { t } from './text.ts';
 import { columnsOfTrace } from './trace.ts';
 
 /** Reads a trace file where no worker can be started, in pieces, so that the page can paint between them. */
 export async function readOnPage(bytes: Uint8Array, progress: Progress): Promise<RunColumns> {
-  progress('reading');
+  progress(t`reading`);
   await turn();
   const raw = await unpack(bytes);
   const { info, columns } = looksLikeLines(raw) ? readJsonLines(raw) : decodeColumns(raw);
-  progress('linking events');
+  progress(t`linking events`);
   const steps = buildColumns(info, columns);
   for (;;) {
     const step = steps.next();

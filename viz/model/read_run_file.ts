@@ -5,6 +5,7 @@
 import { type LoadMessage, type LoadRequest, type Progress, turn } from './load_protocol.ts';
 import { LoadWorker } from './load_worker_class.ts';
 import { modelOfColumns, type RunColumns, type RunModel } from './run_model.ts';
+import { translated } from './text.ts';
 
 /** Files above this are worth a second worker, which takes some milliseconds to start. */
 const sharedBytesMin = 300_000;
@@ -65,7 +66,7 @@ function ask(
   if (worker === null) return Promise.resolve(null);
   return new Promise((resolve, reject) => {
     worker.addEventListener('message', ({ data }: MessageEvent<LoadMessage>) => {
-      if (data.type === 'progress') progress(data.words);
+      if (data.type === 'progress') progress(translated(data.words));
       else if (data.type === 'columns') resolve(data.columns);
       else reject(new Error(data.text));
     });

@@ -4,6 +4,7 @@
  */
 import type { Knobs } from '../../sim/trace/run_info.ts';
 import type { Progress } from './load_protocol.ts';
+import { t } from './text.ts';
 import type { Catalogue, LiveOptions, RunSpec, WorkerMessage, WorkerRequest } from './worker_protocol.ts';
 
 /** Where the page is asked to take its run from. */
@@ -93,9 +94,9 @@ export async function fetchTrace(url: string): Promise<Uint8Array> {
   try {
     response = await fetch(new URL(url, location.href));
   } catch {
-    throw new Error('expected a file at this address, but it could not be reached');
+    throw new Error(t`expected a file at this address, but it could not be reached`);
   }
-  if (!response.ok) throw new Error(`expected a file at this address, found HTTP status ${response.status}`);
+  if (!response.ok) throw new Error(t`expected a file at this address, found HTTP status ${response.status}`);
   return new Uint8Array(await response.arrayBuffer());
 }
 
@@ -133,11 +134,11 @@ export async function runLive(request: RunSpec, progress: Progress): Promise<Uin
   const answer = await ask({ type: 'run', ...request }, (message) => {
     if (message.type === 'progress') {
       const seconds = (message.virtualMs / 1000).toFixed(1);
-      progress(`running: ${seconds} of ${message.durationMs / 1000} virtual seconds`);
+      progress(t`running: ${seconds} of ${message.durationMs / 1000} virtual seconds`);
     }
   });
   if (answer.type === 'result') return answer.bytes;
-  throw new Error(answer.type === 'error' ? answer.text : 'the worker gave no result');
+  throw new Error(answer.type === 'error' ? answer.text : t`the worker gave no result`);
 }
 
 /** The scenarios that can be run live; none where there is no worker. */
@@ -160,7 +161,7 @@ export function ask(
 ): Promise<WorkerMessage> {
   const Made = workerClass();
   if (Made === undefined) {
-    return Promise.reject(new Error('this page can only show recorded runs; live runs need `detcd view`'));
+    return Promise.reject(new Error(t`this page can only show recorded runs; live runs need \`detcd view\``));
   }
   const worker = new Made();
   return new Promise<WorkerMessage>((resolve, reject) => {
@@ -169,9 +170,14 @@ export function ask(
       if (data.type !== 'progress') resolve(data);
     });
     worker.addEventListener('error', (event) => {
-      reject(new Error(event.message || 'the worker that runs scenarios could not be started'));
+      reject(new Error(event.message || t`the worker that runs scenarios could not be started`));
     });
     stop?.addEventListener('abort', () => reject(stop.reason as Error));
     worker.postMessage(request, []);
   }).finally(() => worker.terminate());
+}
+
+/** Whether a file has a swarm's or a fleet's results: traces may be lines of JSON, too, so its name does not say. */
+export async function isResults(file: Blob): Promise<boolean> {
+  return /^\{\s*"kind": ?"detcd (?:swarm|fleet)"/.test(await file.slice(0, 32).text());
 }

@@ -1,5 +1,57 @@
-/** How lengths of time, counts, names and errors are written, wherever the page says something. */
+/**
+ * How the page says something: in which language, and how it writes lengths of time, counts, names and errors.
+ *
+ * A text stands in English where it is used, and that English is its name in the catalogues (viz/languages), which hold ICU messages:
+ *
+ *     t`${count} events`           zh.json   "{0} events": "{0, number} 个事件"
+ *                                  en.json   "{0} events": "{0, plural, one {# event} other {# events}}"      only where English needs it
+ *     later('next event')          in a table that is made before the language is known; whoever shows it calls `translated`
+ *     translated(sentence)         also for what the simulator has said, which is English in every trace (translator.ts)
+ */
 import { momentText } from '../../sim/trace/moment_text.ts';
+
+/** A text, or what makes one of the values that are put into it. */
+export type Message = string | ((values: object) => string);
+
+export interface Language {
+  /** By `keyOf` their English. */
+  readonly messages: Readonly<Record<string, Message>>;
+  /** For a sentence of the simulator; undefined for one that it does not know. */
+  readonly fromEnglish?: (text: string) => string | undefined;
+}
+
+let spoken: Language = { messages: {} };
+
+/** From now on. What is on the page already has to be made again. */
+export function speak(language: Language): void {
+  spoken = language;
+}
+
+/** A built catalogue has a hash in the place of each English text, which would be half of its size. */
+export function keyOf(english: string): string {
+  let hash = 0;
+  for (let at = 0; at < english.length; at++)
+    hash = Math.imul(hash ^ english.charCodeAt(at), 16_777_619) + at;
+  return (hash >>> 0).toString(36);
+}
+
+const keys = new WeakMap<TemplateStringsArray, string>();
+
+export function t(pieces: TemplateStringsArray, ...values: readonly (string | number | undefined)[]): string {
+  const key = keys.get(pieces) ?? keyOf(pieces.reduce((text, piece, at) => `${text}{${at - 1}}${piece}`));
+  keys.set(pieces, key);
+  const message = spoken.messages[key] ?? String.raw({ raw: pieces }, ...values);
+  return typeof message === 'string' ? message : message(values);
+}
+
+/** Only a mark, by which the tests know that catalogues must have this text. */
+export const later = <Text extends string>(english: Text): Text => english;
+
+/** What no catalogue knows stays as it is. */
+export function translated(english: string): string {
+  const message = spoken.fromEnglish?.(english) ?? spoken.messages[keyOf(english)];
+  return typeof message === 'string' ? message : english;
+}
 
 /** Labels of an axis whose ticks are `stepNs` apart (0: there is one): seconds with as many decimals as the step needs. */
 export function tickText(ns: number, stepNs: number): string {

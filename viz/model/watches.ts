@@ -4,6 +4,7 @@
  */
 import { argument, Kind } from '../../sim/trace/kinds.ts';
 import type { RunModel } from './run_model.ts';
+import { t } from './text.ts';
 
 const watchFlaws = ['gap', 'duplicate', 'backward'] as const;
 export type WatchFlaw = (typeof watchFlaws)[number];
@@ -75,7 +76,7 @@ class Track {
     const { key = '', rangeEnd } = this.opening;
     return rangeEnd === undefined || rangeEnd === ''
       ? key
-      : `${key} to ${rangeEnd === '\0' ? 'the end' : rangeEnd}`;
+      : t`${key} to ${rangeEnd === '\0' ? t`the end` : rangeEnd}`;
   }
 
   private covers(key: string): boolean {

@@ -1,25 +1,79 @@
-/** From an empty document to a run: by its link, by a file, or from the start page. */
+/** From an empty document to a run, in the reader's language: by its link, by a file, or from the start page. */
 import { h, replaceChildren } from '../drawing/dom.ts';
 import { Theme } from '../drawing/theme.ts';
+import type { RunParts } from '../lessons/player.ts';
 import { liveStart } from '../live/live_start.ts';
 import { specOfLink } from '../live/run_link.ts';
 import { Workshop } from '../live/workshop.ts';
 import type { Progress } from '../model/load_protocol.ts';
 import { prepareReading, readRunFile } from '../model/read_run_file.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { fetchTrace, linkWords, liveScenarios, runLive, sourceOf } from '../model/run_source.ts';
-import { reasonOf } from '../model/text.ts';
+import {
+  fetchTrace,
+  isResults,
+  linkWords,
+  liveScenarios,
+  runLive,
+  sourceOf,
+  workerClass,
+} from '../model/run_source.ts';
+import { type Language, reasonOf, speak, t } from '../model/text.ts';
+import type { PackedCatalogue } from '../model/translator.ts';
 import { runOfLink } from './link.ts';
-import { isResults, Places } from './places.ts';
+import type { PlacesHost, Rooms } from './rooms.ts';
 import { fetchControls, type OpenRun, openRun } from './run_page.ts';
 import type { Mistake } from './start_page.ts';
 
-export function startApp(root: HTMLElement): void {
-  const theme = new Theme(linkWords(new URL(location.href)).get('theme'));
+export async function startApp(root: HTMLElement): Promise<void> {
+  const words = linkWords(new URL(location.href));
+  const theme = new Theme(words.get('theme'));
+  await useLanguage(
+    words.get('lang') ?? chosenLanguage() ?? navigator.languages.find((tag) => /^(?:en|zh)\b/.test(tag)),
+  );
   const app = new App(root, theme);
   app.fromAddress();
   addEventListener('hashchange', () => app.followAddress());
+  addEventListener('language', (event) => {
+    const { detail: tag } = event as CustomEvent<string>;
+    chosenLanguage(tag);
+    void useLanguage(tag).then(() => app.showAgain());
+  });
 }
+
+// --- the language
+
+// The build compiles what is asked for with `?messages`: vite.config.ts.
+const [english] = Object.values(
+  import.meta.glob<Language>('../languages/en.json', { query: '?messages', import: 'default', eager: true }),
+);
+const [fetchChinese] = Object.values(
+  import.meta.glob<PackedCatalogue>('../languages/zh.json', { query: '?messages', import: 'default' }),
+);
+
+/** Chinese is fetched by who reads it. If it can't be had, the page is English. */
+async function useLanguage(tag = ''): Promise<void> {
+  const chinese = tag.startsWith('zh')
+    ? await Promise.all([import('../model/translator.ts'), fetchChinese?.()]).then(
+        ([{ unpack }, catalogue]) => unpack(catalogue as PackedCatalogue),
+        () => null,
+      )
+    : null;
+  speak(chinese ?? (english as Language));
+  document.documentElement.lang = chinese === null ? 'en' : 'zh-Hans';
+}
+
+/** The one that was chosen last by the switch; with a tag: it is chosen now. */
+function chosenLanguage(tag?: string): string | null {
+  // Storage may be forbidden, as for some file:// pages.
+  try {
+    if (tag !== undefined) localStorage.setItem('detcd-language', tag);
+    return localStorage.getItem('detcd-language');
+  } catch {
+    return null;
+  }
+}
+
+// --- what is shown
 
 class App {
   private readonly root: HTMLElement;
@@ -29,7 +83,7 @@ class App {
     accept: '.detcd,.gz,.jsonl',
     multiple: true,
     hidden: true,
-    'aria-label': 'Trace file',
+    'aria-label': t`Trace file`,
   });
   private readonly workshop = new Workshop({
     display: (model) => this.display(model),
@@ -82,6 +136,13 @@ class App {
     else this.fromAddress();
   }
 
+  /** In another language. A run stays, also one that is live or came from a file. */
+  showAgain(): void {
+    const model = this.shown?.parts.session.model;
+    if (model === undefined) this.fromAddress();
+    else this.display(model);
+  }
+
   fromAddress(): void {
     const address = new URL(location.href);
     const source = sourceOf(address, document);
@@ -95,7 +156,8 @@ class App {
       return;
     }
     if (source.kind === 'none') void this.showStart(null);
-    else if (source.kind === 'embedded') this.load('the embedded trace', () => Promise.resolve(source.bytes));
+    else if (source.kind === 'embedded')
+      this.load(t`the embedded trace`, () => Promise.resolve(source.bytes));
     else if (source.kind === 'url') this.load(source.url, () => fetchTrace(source.url));
     else {
       this.load(source.request.scenario, async (progress) =>
@@ -132,7 +194,7 @@ class App {
   /** Shows what is being done until there is a run. */
   private whileLoading(name: string, work: (progress: Progress) => Promise<RunModel>): void {
     const number = ++this.loads;
-    const words = h('p', { class: 'loading-words', role: 'status' }, 'loading');
+    const words = h('p', { class: 'loading-words', role: 'status' }, t`loading`);
     performance.mark('detcd load');
     this.leave();
     replaceChildren(
@@ -155,7 +217,7 @@ class App {
   private display(model: RunModel): void {
     const window = this.shown?.window();
     this.leave();
-    document.title = `${model.info.scenario} \u00b7 seed ${model.info.seed} \u00b7 detcd`;
+    document.title = t`${model.info.scenario} \u00b7 seed ${model.info.seed} \u00b7 detcd`;
     this.run = runOfLink(new URL(location.href));
     this.shown = openRun(this.root, model, this.theme, () => this.picker.click(), this.workshop);
     // A fork is shown where one was in the run that it left.
@@ -198,6 +260,58 @@ class App {
       event.preventDefault();
       classList.remove('dropping');
       void this.openFiles([...(event.dataTransfer?.files ?? [])]);
+    });
+  }
+}
+
+// --- addresses and files that lead elsewhere than to a run. The code of these places is fetched when somebody goes there.
+
+const names = ['lesson', 'lessons', 'gallery', 'swarm', 'fleet'] as const;
+
+/** Whether an address leads to one of the places beside runs. */
+function leadsHere(address: URL): boolean {
+  const words = linkWords(address);
+  return names.some((name) => words.has(name));
+}
+
+class Places {
+  private readonly host: PlacesHost;
+  private rooms: Promise<Rooms> | null = null;
+
+  constructor(host: PlacesHost) {
+    this.host = host;
+  }
+
+  /** Goes there, if the address leads to one. */
+  open(address: URL): boolean {
+    if (!leadsHere(address)) return false;
+    this.enter((rooms) => rooms.open(address));
+    return true;
+  }
+
+  /** Files of results that were dropped or chosen. */
+  openResults(files: readonly File[]): void {
+    this.enter((rooms) => rooms.openResults(files));
+  }
+
+  /** Somebody is shown a run: whoever guides through it takes a place beside it, if the address says so. */
+  guide(parts: RunParts, address: URL): void {
+    const words = linkWords(address);
+    if (words.has('lesson') || words.has('bug')) this.enter((rooms) => rooms.guide(parts, address));
+  }
+
+  private enter(go: (rooms: Rooms) => void): void {
+    if (workerClass() === undefined) {
+      this.host.fail(
+        t`this page`,
+        t`it can only show recorded runs; lessons, known bugs and swarms need \`detcd view\``,
+      );
+      return;
+    }
+    this.rooms ??= import('./rooms.ts').then((module) => new module.Rooms(this.host));
+    this.rooms.then(go).catch((error: unknown) => {
+      this.rooms = null;
+      this.host.fail(t`this page`, reasonOf(error));
     });
   }
 }

@@ -4,6 +4,7 @@ import { windowAround, zoomWindow } from '../drawing/frame.ts';
 import type { Session } from '../drawing/session.ts';
 import { otherEnd } from '../model/messages.ts';
 import type { RareSort } from '../model/rare.ts';
+import { later } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 import { nextLanes } from '../panels/lane_choice.ts';
 import { showViolation } from '../panels/violation_panel.ts';
@@ -50,91 +51,108 @@ function command(keys: string, shown: string, words: string, run: Command['run']
 }
 
 export const commands: readonly Command[] = [
-  command('ArrowRight', '\u2192', 'next event of the same lane', (context) => step(context, eventOnLane, 1)),
-  command('ArrowLeft', '\u2190', 'event before on the same lane', (context) =>
+  command('ArrowRight', '\u2192', later('next event of the same lane'), (context) =>
+    step(context, eventOnLane, 1),
+  ),
+  command('ArrowLeft', '\u2190', later('event before on the same lane'), (context) =>
     step(context, eventOnLane, -1),
   ),
-  command('ArrowDown', '\u2193', 'nearest event of the lane below', (context) =>
+  command('ArrowDown', '\u2193', later('nearest event of the lane below'), (context) =>
     step(context, eventOnOtherLane, 1),
   ),
-  command('ArrowUp', '\u2191', 'nearest event of the lane above', (context) =>
+  command('ArrowUp', '\u2191', later('nearest event of the lane above'), (context) =>
     step(context, eventOnOtherLane, -1),
   ),
-  command('Enter', 'Enter', 'inspect: to the panel that tells of it; Esc leads back', ({ inspector }) =>
-    inspector.enter(),
+  command(
+    'Enter',
+    'Enter',
+    later('inspect: to the panel that tells of it; Esc leads back'),
+    ({ inspector }) => inspector.enter(),
   ),
-  command('Space', 'Space', 'play, or pause', ({ controls, transport }) => {
+  command('Space', 'Space', later('play, or pause'), ({ controls, transport }) => {
     if (!controls.toggleLive()) transport.toggle();
   }),
-  command('.', '.', 'next event, on any lane', (context) => step(context, eventBeside, 1)),
-  command(',', ',', 'event before, on any lane', (context) => step(context, eventBeside, -1)),
-  command('Shift+ArrowRight', 'Shift \u2192', 'move right', ({ session }) => pan(session, 0.15)),
-  command('Shift+ArrowLeft', 'Shift \u2190', 'move left', ({ session }) => pan(session, -0.15)),
-  command('+ =', '+', 'zoom in', ({ session }) => zoom(session, 1.6)),
-  command('- _', '\u2212', 'zoom out', ({ session }) => zoom(session, 1 / 1.6)),
-  command('z Z', 'Z', 'near to the selected message, sync or operation', ({ session }) => comeNear(session)),
-  command('0 Home', '0', 'the whole run', ({ session }) =>
+  command('.', '.', later('next event, on any lane'), (context) => step(context, eventBeside, 1)),
+  command(',', ',', later('event before, on any lane'), (context) => step(context, eventBeside, -1)),
+  command('Shift+ArrowRight', 'Shift \u2192', later('move right'), ({ session }) => pan(session, 0.15)),
+  command('Shift+ArrowLeft', 'Shift \u2190', later('move left'), ({ session }) => pan(session, -0.15)),
+  command('+ =', '+', later('zoom in'), ({ session }) => zoom(session, 1.6)),
+  command('- _', '\u2212', later('zoom out'), ({ session }) => zoom(session, 1 / 1.6)),
+  command('z Z', 'Z', later('near to the selected message, sync or operation'), ({ session }) =>
+    comeNear(session),
+  ),
+  command('0 Home', '0', later('the whole run'), ({ session }) =>
     session.show({ startNs: 0, endNs: session.model.durationNs }),
   ),
-  command('m M', 'M', 'other end of a message, sync or operation', ({ session, go }) => {
+  command('m M', 'M', later('other end of a message, sync or operation'), ({ session, go }) => {
     const { trace, messages, effects } = session.model;
     if (session.selected >= 0) goIfAny(go, otherEnd(trace, messages, effects, session.selected));
   }),
-  command('[', '[', 'what caused it', ({ session, go }) => {
+  command('[', '[', later('what caused it'), ({ session, go }) => {
     if (session.selected >= 0) goIfAny(go, session.model.trace.causes[session.selected] as number);
   }),
-  command(']', ']', 'what it caused', ({ session, go }) => {
+  command(']', ']', later('what it caused'), ({ session, go }) => {
     if (session.selected >= 0) goIfAny(go, session.model.effects.of(session.selected)[0] ?? -1);
   }),
-  command('e', 'E', 'next election (with Shift: the one before)', (context) =>
+  command('e', 'E', later('next election (with Shift: the one before)'), (context) =>
     rare(context, ['campaign', 'leader'], 1),
   ),
   command('E', '', '', (context) => rare(context, ['campaign', 'leader'], -1)),
-  command('f', 'F', 'next fault (with Shift: the one before)', (context) =>
+  command('f', 'F', later('next fault (with Shift: the one before)'), (context) =>
     rare(context, ['fault', 'crash', 'diskFault'], 1),
   ),
   command('F', '', '', (context) => rare(context, ['fault', 'crash', 'diskFault'], -1)),
-  command('v', 'V', 'next violation (with Shift: the one before)', ({ session }) => violation(session, 1)),
+  command('v', 'V', later('next violation (with Shift: the one before)'), ({ session }) =>
+    violation(session, 1),
+  ),
   command('V', '', '', ({ session }) => violation(session, -1)),
-  command('/', '/', 'search', ({ search }) => search.focus()),
-  command('n', 'N', 'next search hit (with Shift: the one before)', ({ search }) => search.step(1)),
+  command('/', '/', later('search'), ({ search }) => search.focus()),
+  command('n', 'N', later('next search hit (with Shift: the one before)'), ({ search }) => search.step(1)),
   command('N', '', '', ({ search }) => search.step(-1)),
-  command('s S', 'S', 'the stage: machines in a ring, in slow motion; or the lanes again', (context) =>
+  command('s S', 'S', later('the stage: machines in a ring, in slow motion; or the lanes again'), (context) =>
     context.stage(),
   ),
-  command('b B', 'B', 'table of events', (context) => context.table()),
-  command('d D', 'D', 'compare with another trace, or stop', (context) => context.compare()),
-  command('l L', 'L', 'copy a link to this view', (context) => context.copyLink()),
-  command('c C', 'C', 'causal cone: dim what the event neither follows from nor leads to', ({ session }) => {
-    if (session.selected >= 0) session.showCone(session.cone === null ? Infinity : null);
-  }),
-  command('i I', 'I', 'look inside a member: keys, watchers, leases', ({ session }) => {
+  command('b B', 'B', later('table of events'), (context) => context.table()),
+  command('d D', 'D', later('compare with another trace, or stop'), (context) => context.compare()),
+  command('l L', 'L', later('copy a link to this view'), (context) => context.copyLink()),
+  command(
+    'c C',
+    'C',
+    later('causal cone: dim what the event neither follows from nor leads to'),
+    ({ session }) => {
+      if (session.selected >= 0) session.showCone(session.cone === null ? Infinity : null);
+    },
+  ),
+  command('i I', 'I', later('look inside a member: keys, watchers, leases'), ({ session }) => {
     if (session.selected >= 0) session.showInside(!session.insideShown);
   }),
-  command('Escape', 'Esc', 'back to the run as a whole', ({ session, inspector }) => {
+  command('Escape', 'Esc', later('back to the run as a whole'), ({ session, inspector }) => {
     if (!inspector.leave()) session.select(-1);
   }),
-  command('x X', 'X', 'save a picture, the trace, a page', (context) => context.exporting()),
-  command('k K', 'K', 'below the members: by client, by key, watches', ({ session }) => {
+  command('x X', 'X', later('save a picture, the trace, a page'), (context) => context.exporting()),
+  command('k K', 'K', later('below the members: by client, by key, watches'), ({ session }) => {
     session.showLanes(nextLanes(session));
   }),
-  command('t T', 'T', 'light or dark', (context) => context.toggleTheme()),
-  command('a A', 'A', 'act: do something to the cluster: now if it is live, else as a fork', ({ controls }) =>
-    controls.actHere(),
+  command('t T', 'T', later('light or dark'), (context) => context.toggleTheme()),
+  command(
+    'a A',
+    'A',
+    later('act: do something to the cluster: now if it is live, else as a fork'),
+    ({ controls }) => controls.actHere(),
   ),
   command(
     'p P',
     'P',
-    'put, get, watch: ask a client, now if the run is live, else as a fork',
+    later('put, get, watch: ask a client, now if the run is live, else as a fork'),
     ({ controls }) => controls.askClient(),
   ),
-  command('r R', 'R', 'runs and forks: show, compare, leave out, save', ({ controls }) =>
+  command('r R', 'R', later('runs and forks: show, compare, leave out, save'), ({ controls }) =>
     controls.openForks(),
   ),
-  command('g G', 'G', 'a live run goes on, or rests', ({ controls }) => void controls.toggleLive()),
-  command('y Y', 'Y', 'a live run goes on until something happens', ({ controls }) => controls.step()),
-  command('o O', 'O', 'open another trace', (context) => context.open()),
-  command('?', '?', 'this list', (context) => context.help()),
+  command('g G', 'G', later('a live run goes on, or rests'), ({ controls }) => void controls.toggleLive()),
+  command('y Y', 'Y', later('a live run goes on until something happens'), ({ controls }) => controls.step()),
+  command('o O', 'O', later('open another trace'), (context) => context.open()),
+  command('?', '?', later('this list'), (context) => context.help()),
 ];
 
 function pan(session: Session, share: number): void {

@@ -3,8 +3,9 @@ import type { FleetFailure, FleetReport } from '../../sim/trace/fleet_report.ts'
 import { inSeconds } from '../../sim/trace/moment_text.ts';
 import { type Child, h, svg } from '../drawing/dom.ts';
 import { ask, fetchTrace } from '../model/run_source.ts';
+import { t, translated } from '../model/text.ts';
 import type { FailedRun, FailureRow, ScenarioRow, SwarmReport } from '../model/worker_protocol.ts';
-import { logo } from './header.ts';
+import { languageSwitch, logo } from './header.ts';
 
 const count = (value: number): string => value.toLocaleString('en-US');
 
@@ -12,9 +13,13 @@ const count = (value: number): string => value.toLocaleString('en-US');
 export type Report = SwarmReport | (FleetReport & { readonly address: string | null });
 
 export function dashboardPage(report: Report): HTMLElement {
-  const home = h('a', { href: '#', class: 'home', 'aria-label': 'detcd: start page' }, logo());
+  const home = h('a', { href: '#', class: 'home', 'aria-label': t`detcd: start page` }, logo());
   const parts = 'campaigns' in report ? fleetParts(report, report.address) : swarmParts(report);
-  return h('main', { class: 'start dashboard' }, h('div', { class: 'wide-card' }, home, ...parts));
+  return h(
+    'main',
+    { class: 'start dashboard' },
+    h('div', { class: 'wide-card' }, home, languageSwitch(), ...parts),
+  );
 }
 
 function fleetParts(report: FleetReport, address: string | null): Child[] {
@@ -28,22 +33,26 @@ function fleetParts(report: FleetReport, address: string | null): Child[] {
     h('td', {}, build),
     h('td', {}, String(id)),
     h('td', {}, trouble === null || state === 'done' ? state : `${state}: ${trouble}`),
-    h('td', {}, `${count(done)}${seeds === null ? '' : ` of ${count(seeds)}`}${isMutants ? ' mutants' : ''}`),
+    h(
+      'td',
+      {},
+      `${count(done)}${seeds === null ? '' : t` of ${count(seeds)}`}${isMutants ? t` mutants` : ''}`,
+    ),
     h(
       'td',
       { class: failed > 0 && !isMutants ? 'bad' : undefined },
-      `${count(failed)}${isMutants ? ' found' : ''}`,
+      `${count(failed)}${isMutants ? t` found` : ''}`,
     ),
   ]);
   const rarest = Object.entries(goals)
     .toSorted(([, a], [, b]) => a - b)
     .map(([goal, runs]) => [h('td', {}, goal), h('td', { class: runs > 0 ? 'good' : 'warn' }, count(runs))]);
   return [
-    h('h1', {}, `The fleet ${name}`),
+    h('h1', {}, t`The fleet ${name}`),
     h(
       'p',
       { class: 'quiet' },
-      `${new Date(at).toLocaleString()} \u00b7 jobs: ${count(jobs.running)} running, ${count(jobs.waiting)} waiting`,
+      t`${new Date(at).toLocaleString()} \u00b7 jobs: ${count(jobs.running)} running, ${count(jobs.waiting)} waiting`,
     ),
     h(
       'div',
@@ -51,20 +60,20 @@ function fleetParts(report: FleetReport, address: string | null): Child[] {
       h(
         'strong',
         {},
-        open.length === 0 ? '\u2713 No failure is open' : `\u2717 Open failures: ${open.length}`,
+        open.length === 0 ? t`\u2713 No failure is open` : t`\u2717 Open failures: ${open.length}`,
       ),
     ),
-    ...titled('Open failures', list(open)),
-    ...titled('Builds', table(['build', 'campaign', 'state', 'seeds', 'failed'], builds)),
+    ...titled(t`Open failures`, list(open)),
+    ...titled(t`Builds`, table([t`build`, t`campaign`, t`state`, t`seeds`, t`failed`], builds)),
     ...titled(
-      'Seeds an hour, by machine',
+      t`Seeds an hour, by machine`,
       bars(Object.fromEntries(machines.map((each) => [each.name, each.seedsPerHour]))),
     ),
-    ...titled('Closed failures', list(failures.filter((each) => !open.includes(each)))),
-    ...titled('Failpoints that ended a member lately', bars(report.failpoints)),
+    ...titled(t`Closed failures`, list(failures.filter((each) => !open.includes(each)))),
+    ...titled(t`Failpoints that ended a member lately`, bars(report.failpoints)),
     ...titled(
-      'Goals, the rarest first',
-      rarest.length === 0 ? null : table(['goal', 'runs that reached it lately'], rarest),
+      t`Goals, the rarest first`,
+      rarest.length === 0 ? null : table([t`goal`, t`runs that reached it lately`], rarest),
     ),
   ];
 }
@@ -78,19 +87,19 @@ function fleetFailure(
   return h(
     'li',
     { class: 'failure' },
-    h('h3', {}, h('span', { class: 'failure-count' }, `${count(seeds)} \u00d7`), `failure ${id}`),
-    h('p', {}, sentence),
+    h('h3', {}, h('span', { class: 'failure-count' }, `${count(seeds)} \u00d7`), t`failure ${id}`),
+    h('p', {}, translated(sentence)),
     h(
       'p',
       { class: 'quiet' },
-      `Seen in ${build}. First bad: ${firstBad ?? 'not known yet'}.${closedBy === null ? '' : ` Closed by ${closedBy}.`}`,
+      t`Seen in ${build}. First bad: ${firstBad ?? t`not known yet`}.${closedBy === null ? '' : t` Closed by ${closedBy}.`}`,
     ),
     shrunk.length === 0
       ? null
       : h(
           'details',
           {},
-          h('summary', {}, 'What it takes'),
+          h('summary', {}, t`What it takes`),
           h('ul', {}, ...shrunk.map((line) => h('li', {}, line))),
         ),
     h('pre', {}, again),
@@ -99,7 +108,7 @@ function fleetFailure(
       : h(
           'a',
           { href: `#${new URLSearchParams({ trace: file }).toString()}`, class: 'seed' },
-          'Open its shrunk run',
+          t`Open its shrunk run`,
         ),
   );
 }
@@ -108,25 +117,25 @@ function fleetFailure(
 function swarmParts(report: SwarmReport): Child[] {
   const { failures, red, green } = report;
   return [
-    h('h1', {}, 'A swarm'),
-    h('p', { class: 'quiet' }, `build ${report.build} \u00b7 ${report.files.join(', ')}`),
+    h('h1', {}, t`A swarm`),
+    h('p', { class: 'quiet' }, t`build ${report.build} \u00b7 ${report.files.join(', ')}`),
     h(
       'div',
       { class: `swarm-verdict ${green ? 'passed' : 'violated'}`, role: 'status' },
       h(
         'strong',
         {},
-        green ? `\u2713 Green: every guarantee held in ${count(report.runs)} runs` : '\u2717 Red',
+        green ? t`\u2713 Green: every guarantee held in ${count(report.runs)} runs` : t`\u2717 Red`,
       ),
       green ? null : h('ul', {}, ...red.map((reason) => h('li', {}, reason))),
     ),
     figures(report),
-    ...titled('Failures', failures.length === 0 ? null : failureList(failures)),
-    ...titled('Runs done in each minute', report.pace.length > 1 ? paceChart(report.pace) : null),
-    ...titled('Scenarios', scenarioTable(report.scenarios)),
-    ...titled('Goals that were to be reached sometimes', goalTable(report)),
-    ...titled('Failpoints', failpoints(report)),
-    ...titled('Faults done to the world', bars(report.faults)),
+    ...titled(t`Failures`, failures.length === 0 ? null : failureList(failures)),
+    ...titled(t`Runs done in each minute`, report.pace.length > 1 ? paceChart(report.pace) : null),
+    ...titled(t`Scenarios`, scenarioTable(report.scenarios)),
+    ...titled(t`Goals that were to be reached sometimes`, goalTable(report)),
+    ...titled(t`Failpoints`, failpoints(report)),
+    ...titled(t`Faults done to the world`, bars(report.faults)),
   ];
 }
 
@@ -145,21 +154,21 @@ function figures({
 }: SwarmReport): HTMLElement {
   const goals = scenarios.flatMap((scenario) => scenario.goals);
   const each: readonly (readonly [name: string, value: string, mark?: string | undefined])[] = [
-    ['runs', count(runs)],
-    ['failed', count(failedRuns), failedRuns > 0 ? 'bad' : undefined],
-    ['seeds per minute', count(seedsPerMinute)],
-    ['real time', spanText(elapsedMs)],
-    ['virtual time', spanText(virtualNs / 1e6)],
-    ['goals reached', `${goals.filter(({ reached }) => reached > 0).length} of ${goals.length}`],
+    [t`runs`, count(runs)],
+    [t`failed`, count(failedRuns), failedRuns > 0 ? 'bad' : undefined],
+    [t`seeds per minute`, count(seedsPerMinute)],
+    [t`real time`, spanText(elapsedMs)],
+    [t`virtual time`, spanText(virtualNs / 1e6)],
+    [t`goals reached`, t`${goals.filter(({ reached }) => reached > 0).length} of ${goals.length}`],
     [
-      canary.runs === 0 ? 'canary' : `canary found (${canary.bug})`,
-      canary.runs === 0 ? 'none' : `${canary.found} of ${canary.runs}`,
+      canary.runs === 0 ? t`canary` : t`canary found (${canary.bug})`,
+      canary.runs === 0 ? t`none` : t`${canary.found} of ${canary.runs}`,
       canary.runs > 0 && canary.found === 0 ? 'bad' : undefined,
     ],
   ];
   return h(
     'ul',
-    { class: 'figures', 'aria-label': 'The swarm in numbers' },
+    { class: 'figures', 'aria-label': t`The swarm in numbers` },
     ...each.map(([name, value, mark]) => h('li', {}, h('b', { class: mark }, value), h('span', {}, name))),
   );
 }
@@ -167,14 +176,14 @@ function figures({
 function scenarioTable(rows: readonly ScenarioRow[]): HTMLElement {
   const sorted = rows.toSorted((a, b) => b.failedRuns - a.failedRuns || (a.scenario < b.scenario ? -1 : 1));
   return table(
-    ['scenario', 'runs', 'failed', 'ms a run', 'virtual time', 'goals'],
+    [t`scenario`, t`runs`, t`failed`, t`ms a run`, t`virtual time`, t`goals`],
     sorted.map(({ scenario, runs, failedRuns, wallMs, virtualNs, goals }) => [
       h('td', {}, scenario),
       h('td', {}, count(runs)),
       h('td', { class: failedRuns > 0 ? 'bad' : undefined }, count(failedRuns)),
       h('td', {}, count(Math.round(wallMs / Math.max(1, runs)))),
       h('td', {}, spanText(virtualNs / 1e6)),
-      h('td', {}, `${goals.filter(({ reached }) => reached > 0).length} of ${goals.length}`),
+      h('td', {}, t`${goals.filter(({ reached }) => reached > 0).length} of ${goals.length}`),
     ]),
   );
 }
@@ -185,15 +194,15 @@ function goalTable({ scenarios, goalRuns }: SwarmReport): HTMLElement | null {
     .toSorted((a, b) => a.reached / Math.max(1, a.of) - b.reached / Math.max(1, b.of));
   if (goals.length === 0) return null;
   return table(
-    ['goal', 'scenario', 'reached in'],
+    [t`goal`, t`scenario`, t`reached in`],
     goals.map(({ goal, scenario, reached, of }) => {
       const judged = goalRuns > 0 && of >= goalRuns;
       const mark = reached > 0 ? 'good' : judged ? 'bad' : 'warn';
-      const never = judged ? ' \u2717 never' : ' (too few runs to judge)';
+      const never = judged ? t` \u2717 never` : t` (too few runs to judge)`;
       return [
         h('td', {}, goal),
         h('td', {}, scenario),
-        h('td', { class: mark }, `${count(reached)} of ${count(of)}${reached > 0 ? '' : never}`),
+        h('td', { class: mark }, t`${count(reached)} of ${count(of)}${reached > 0 ? '' : never}`),
       ];
     }),
     'words',
@@ -208,9 +217,9 @@ function failpoints({ failpoints: fired, failpointsNeverArmed: never }: SwarmRep
   return h(
     'div',
     {},
-    h('p', {}, `${ended} of ${all} places in the code ended a member.`),
+    h('p', {}, t`${ended} of ${all} places in the code ended a member.`),
     bars(fired),
-    never.length === 0 ? null : h('p', { class: 'warn' }, `Never armed: ${never.join(', ')}.`),
+    never.length === 0 ? null : h('p', { class: 'warn' }, t`Never armed: ${never.join(', ')}.`),
   );
 }
 
@@ -242,7 +251,7 @@ function table(
 ): HTMLElement {
   return h(
     'div',
-    { class: 'table-room', tabindex: 0, role: 'group', 'aria-label': `Table: ${heads.join(', ')}` },
+    { class: 'table-room', tabindex: 0, role: 'group', 'aria-label': t`Table: ${heads.join(', ')}` },
     h(
       'table',
       { class: kind },
@@ -265,29 +274,29 @@ function group({ check, sentence, lines, runs, signature }: FailureRow): HTMLEle
   return h(
     'li',
     { class: 'failure' },
-    h('h3', {}, h('span', { class: 'failure-count' }, `${runs.length} \u00d7`), check),
-    h('p', {}, inSeconds(sentence)),
+    h('h3', {}, h('span', { class: 'failure-count' }, `${runs.length} \u00d7`), translated(check)),
+    h('p', {}, inSeconds(translated(sentence))),
     lines.length === 0
       ? null
       : h(
           'details',
           {},
-          h('summary', {}, 'Why'),
-          h('ul', {}, ...lines.map((line) => h('li', {}, inSeconds(line)))),
+          h('summary', {}, t`Why`),
+          h('ul', {}, ...lines.map((line) => h('li', {}, inSeconds(translated(line))))),
         ),
     first === undefined ? null : h('pre', {}, first.again),
     h(
       'ul',
-      { class: 'failed-runs', 'aria-label': `Runs that failed so: ${signature}` },
+      { class: 'failed-runs', 'aria-label': t`Runs that failed so: ${signature}` },
       ...runs.slice(0, runsShown).map(runLink),
     ),
-    more > 0 ? h('p', { class: 'quiet' }, `and ${more.toLocaleString('en-US')} more seeds`) : null,
+    more > 0 ? h('p', { class: 'quiet' }, t`and ${more.toLocaleString('en-US')} more seeds`) : null,
   );
 }
 
 function runLink(run: FailedRun): HTMLElement {
   const words = `${run.scenario} ${run.seed}`;
-  if (!run.known) return h('li', { title: 'Its scenario is a file of its own: use the command' }, words);
+  if (!run.known) return h('li', { title: t`Its scenario is a file of its own: use the command` }, words);
   return h('li', {}, h('a', { href: failedRunAddress(run), class: 'seed' }, words));
 }
 
@@ -320,7 +329,7 @@ function paceChart(pace: readonly number[]): HTMLElement {
     h(
       'figcaption',
       { class: 'quiet' },
-      `${pace.length} minutes; from ${Math.min(...pace).toLocaleString('en-US')} to ${most.toLocaleString('en-US')} runs a minute.`,
+      t`${pace.length} minutes; from ${Math.min(...pace).toLocaleString('en-US')} to ${most.toLocaleString('en-US')} runs a minute.`,
     ),
   );
   figure.prepend(picture);
@@ -340,11 +349,11 @@ export function failedRunAddress({ scenario, seed, members, clients, durationMs,
 export function spanText(ms: number): string {
   const seconds = Math.round(ms / 1000);
   if (seconds < 60) return `${seconds} s`;
-  if (seconds < 3600) return `${Math.floor(seconds / 60)} min ${seconds % 60} s`;
+  if (seconds < 3600) return t`${Math.floor(seconds / 60)} min ${seconds % 60} s`;
   const days = Math.floor(seconds / 86_400);
   const hours = Math.floor(seconds / 3600) % 24;
   if (days > 0) return `${days.toLocaleString('en-US')} d ${hours} h`;
-  return `${hours} h ${Math.floor(seconds / 60) % 60} min`;
+  return t`${hours} h ${Math.floor(seconds / 60) % 60} min`;
 }
 
 /** Counts the results of files that were dropped or chosen. Throws an Error whose message is for people. */
@@ -373,5 +382,5 @@ async function countedReport(
   if (text.slice(0, 32).includes('"detcd fleet"')) return { ...(JSON.parse(text) as FleetReport), address };
   const answer = await ask({ type: 'swarm', files }, () => undefined);
   if (answer.type === 'swarm') return answer;
-  throw new Error(answer.type === 'error' ? answer.text : 'the worker could not read these results');
+  throw new Error(answer.type === 'error' ? answer.text : t`the worker could not read these results`);
 }

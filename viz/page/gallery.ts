@@ -3,9 +3,10 @@ import { inSeconds, momentText } from '../../sim/trace/moment_text.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import type { RunParts } from '../lessons/player.ts';
 import { ask } from '../model/run_source.ts';
+import { t, translated } from '../model/text.ts';
 import type { Exhibit, Gallery } from '../model/worker_protocol.ts';
 import { showViolation } from '../panels/violation_panel.ts';
-import { logo } from './header.ts';
+import { languageSwitch, logo } from './header.ts';
 
 /** Every known bug as a card, with a filter by family and words. One click runs its script. */
 export function galleryPage(gallery: Gallery): HTMLElement {
@@ -15,8 +16,8 @@ export function galleryPage(gallery: Gallery): HTMLElement {
   const search = h('input', {
     type: 'search',
     class: 'find',
-    placeholder: 'Find: fsync, compaction, etcd #15220 \u2026',
-    'aria-label': 'Find bugs by words',
+    placeholder: t`Find: fsync, compaction, etcd #15220 \u2026`,
+    'aria-label': t`Find bugs by words`,
   });
   let family: string | null = null;
   const render = (): void => {
@@ -28,7 +29,7 @@ export function galleryPage(gallery: Gallery): HTMLElement {
     );
     replaceChildren(list, ...shown.map(card));
     found.textContent =
-      shown.length === exhibits.length ? totals : `${shown.length} of ${exhibits.length} bugs`;
+      shown.length === exhibits.length ? totals : t`${shown.length} of ${exhibits.length} bugs`;
   };
   const filters = filterButtons(exhibits, (chosen) => {
     family = chosen;
@@ -42,12 +43,13 @@ export function galleryPage(gallery: Gallery): HTMLElement {
     h(
       'div',
       { class: 'wide-card' },
-      h('a', { href: '#', class: 'home', 'aria-label': 'detcd: start page' }, logo()),
-      h('h1', {}, 'Known bugs'),
+      h('a', { href: '#', class: 'home', 'aria-label': t`detcd: start page` }, logo()),
+      languageSwitch(),
+      h('h1', {}, t`Known bugs`),
       h(
         'p',
         { class: 'lead' },
-        'Bugs that etcd, raft and bbolt really had, each behind a switch of this program, each with the shortest story that shows it. Open one: its story is run here and now, and the timeline opens where a guarantee broke.',
+        t`Bugs that etcd, raft and bbolt really had, each behind a switch of this program, each with the shortest story that shows it. Open one: its story is run here and now, and the timeline opens where a guarantee broke.`,
       ),
       h('div', { class: 'gallery-tools' }, search, filters),
       found,
@@ -55,7 +57,7 @@ export function galleryPage(gallery: Gallery): HTMLElement {
       ...(missing.length === 0
         ? []
         : [
-            h('h2', {}, 'Not here'),
+            h('h2', {}, t`Not here`),
             h(
               'ul',
               { class: 'missing' },
@@ -91,8 +93,8 @@ function filterButtons(exhibits: readonly Exhibit[], choose: (family: string | n
   };
   return h(
     'div',
-    { class: 'filters', role: 'group', 'aria-label': 'Family' },
-    button('all', null, exhibits.length),
+    { class: 'filters', role: 'group', 'aria-label': t`Family` },
+    button(t`all`, null, exhibits.length),
     ...present.map(([letter, name]) =>
       button(name, letter, exhibits.filter((exhibit) => familyOf(exhibit) === letter).length),
     ),
@@ -112,14 +114,14 @@ function card(exhibit: Exhibit): HTMLElement {
       code === null ? null : h('span', { class: 'exhibit-code' }, code),
       address === null ? title : h('a', { href: address }, title),
     ),
-    h('p', { class: 'exhibit-where' }, source === 'none' ? 'only planted' : `${source} \u00b7 ${versions}`),
+    h('p', { class: 'exhibit-where' }, source === 'none' ? t`only planted` : `${source} \u00b7 ${versions}`),
     h('p', {}, guarantee),
     h(
       'dl',
       { class: 'facts' },
-      ...fact('caught by', check),
-      ...(chance === null ? [] : fact('by chance', chance)),
-      ...fact('name', id),
+      ...fact(t`caught by`, check),
+      ...(chance === null ? [] : fact(t`by chance`, chance)),
+      ...fact(t`name`, id),
     ),
   );
 }
@@ -137,30 +139,30 @@ export function attachStory(parts: RunParts, exhibit: Exhibit): void {
   const panel = h(
     'section',
     { class: 'story', 'aria-labelledby': 'story-title', tabindex: -1 },
-    h('p', { class: 'lesson-where' }, h('a', { href: '#gallery' }, 'Known bugs')),
+    h('p', { class: 'lesson-where' }, h('a', { href: '#gallery' }, t`Known bugs`)),
     h('h2', { id: 'story-title' }, exhibit.code === null ? '' : `${exhibit.code}  `, exhibit.title),
-    h('p', { class: 'quiet' }, `${exhibit.source}; versions: ${exhibit.versions}`),
-    ...part('Promised', h('p', {}, exhibit.guarantee)),
-    ...part('The mistake', h('p', {}, exhibit.cause)),
+    h('p', { class: 'quiet' }, t`${exhibit.source}; versions: ${exhibit.versions}`),
+    ...part(t`Promised`, h('p', {}, translated(exhibit.guarantee))),
+    ...part(t`The mistake`, h('p', {}, exhibit.cause)),
     ...part(
-      'What was done',
+      t`What was done`,
       h('ol', {}, ...(exhibit.script?.schedule ?? []).map((sentence) => h('li', {}, sentence))),
     ),
     ...part(
-      'What happened',
+      t`What happened`,
       seen?.check === exhibit.check
-        ? h('p', { class: 'story-happened' }, inSeconds(seen.sentence))
-        : h('p', {}, `The check \u201c${exhibit.check}\u201d found nothing in this run.`),
+        ? h('p', { class: 'story-happened' }, inSeconds(translated(seen.sentence)))
+        : h('p', {}, t`The check \u201c${translated(exhibit.check)}\u201d found nothing in this run.`),
       seen?.check !== exhibit.check
         ? null
         : h(
             'button',
             { type: 'button', class: 'strong', onclick: show },
-            `Show it at ${momentText(Math.round(seen.atNs / 1e6) * 1e6)}`,
+            t`Show it at ${momentText(Math.round(seen.atNs / 1e6) * 1e6)}`,
           ),
-      h('p', { class: 'quiet' }, `Caught by: ${exhibit.check}. ${exhibit.missed}`),
+      h('p', { class: 'quiet' }, t`Caught by: ${translated(exhibit.check)}. ${exhibit.missed}`),
     ),
-    ...part('Lesson', h('p', { class: 'lesson-home' }, exhibit.lesson)),
+    ...part(t`Lesson`, h('p', { class: 'lesson-home' }, exhibit.lesson)),
     h('pre', {}, `npx detcd bugs run ${exhibit.code ?? exhibit.id}`),
     withoutIt(exhibit),
   );
@@ -177,7 +179,7 @@ function part(title: string, ...children: readonly (HTMLElement | null)[]): HTML
 /** The same story on the right program. */
 function withoutIt({ script }: Exhibit): HTMLElement {
   const words = new URLSearchParams(script === null ? {} : { scenario: script.scenario, seed: script.seed });
-  return h('p', {}, h('a', { href: `#${words.toString()}` }, 'The same story without the bug'));
+  return h('p', {}, h('a', { href: `#${words.toString()}` }, t`The same story without the bug`));
 }
 
 let known: Promise<Gallery> | null = null;
@@ -186,7 +188,7 @@ let known: Promise<Gallery> | null = null;
 export function fetchGallery(): Promise<Gallery> {
   known ??= ask({ type: 'gallery' }, () => undefined).then((answer) => {
     if (answer.type === 'gallery') return answer;
-    throw new Error(answer.type === 'error' ? answer.text : 'the worker knows of no bugs');
+    throw new Error(answer.type === 'error' ? answer.text : t`the worker knows of no bugs`);
   });
   known.catch(() => {
     known = null;

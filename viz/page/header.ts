@@ -3,7 +3,7 @@ import { durationText } from '../../sim/faults/fault.ts';
 import { button, h, svg } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import { groupNames } from '../model/messages.ts';
-import { countWords } from '../model/text.ts';
+import { countWords, t, translated } from '../model/text.ts';
 
 interface HeaderActions {
   readonly toggleTheme: () => void;
@@ -35,30 +35,31 @@ export function header(session: Session, actions: HeaderActions, search: HTMLEle
     h(
       'div',
       { class: 'buttons' },
-      button('Table', 'Table of events (B)', actions.table),
-      button('Compare', 'Compare with another trace (D)', actions.compare),
-      button('Forks', 'Runs and forks: change it, compare, save (R)', actions.forks),
-      button('Link', 'Copy a link to exactly this view (L)', actions.copyLink),
-      button('Open', 'Open another trace (O)', actions.open),
-      button('Save', 'Save a picture, the trace, a page (X)', actions.exporting),
-      button('\u25d0', 'Light or dark (T)', actions.toggleTheme),
-      button('?', 'Keys and legend (?)', actions.help),
+      button(t`Table`, t`Table of events (B)`, actions.table),
+      button(t`Compare`, t`Compare with another trace (D)`, actions.compare),
+      button(t`Forks`, t`Runs and forks: change it, compare, save (R)`, actions.forks),
+      button(t`Link`, t`Copy a link to exactly this view (L)`, actions.copyLink),
+      button(t`Open`, t`Open another trace (O)`, actions.open),
+      button(t`Save`, t`Save a picture, the trace, a page (X)`, actions.exporting),
+      languageSwitch(),
+      button('\u25d0', t`Light or dark (T)`, actions.toggleTheme, 'plain for-all'),
+      button('?', t`Keys and legend (?)`, actions.help),
     ),
   );
 }
 
 /** Those of a live run go on with it. */
 function counts(session: Session): HTMLElement {
-  const list = h('ul', { class: 'counts', 'aria-label': 'The run in numbers' });
+  const list = h('ul', { class: 'counts', 'aria-label': t`The run in numbers` });
   const render = (): void => {
     const { info, durationNs, trace } = session.model;
     list.replaceChildren(
-      stat('seed', info.seed),
-      stat('members', String(info.options.members)),
-      stat('virtual time', durationText(durationNs)),
-      stat('events', countWords(trace.length)),
-      stat('lost', countWords(info.summary.messages.dropped)),
-      stat('elections', String(info.summary.elections)),
+      stat(t`seed`, info.seed),
+      stat(t`members`, String(info.options.members)),
+      stat(t`virtual time`, durationText(durationNs)),
+      stat(t`events`, countWords(trace.length)),
+      stat(t`lost`, countWords(info.summary.messages.dropped)),
+      stat(t`elections`, String(info.summary.elections)),
     );
   };
   session.onChange((change) => change === 'model' && render());
@@ -71,17 +72,17 @@ function stat(name: string, value: string): HTMLElement {
 }
 
 function verdict(session: Session): HTMLElement {
-  if (session.live) return verdictPill('unknown', '\u25cf', 'live: not judged yet');
+  if (session.live) return verdictPill('unknown', '\u25cf', t`live: not judged yet`);
   const { verdict: found } = session.model.info;
   const unknown = found.checks.some((check) => check.status === 'unknown');
   if (!found.passed) {
-    const [first = 'a check', ...others] = new Set(found.violations.map((violation) => violation.check));
+    const [first = t`a check`, ...others] = new Set(found.violations.map((violation) => violation.check));
     const more = others.length > 0 ? ` + ${others.length}` : '';
-    return verdictPill('violated', '\u2717', `violated: ${first}${more}`);
+    return verdictPill('violated', '\u2717', t`violated: ${translated(first)}${more}`);
   }
-  if (unknown) return verdictPill('unknown', '?', 'undecided');
+  if (unknown) return verdictPill('unknown', '?', t`undecided`);
   const notPromised = found.checks.filter((check) => check.status === 'not promised').length;
-  const words = notPromised > 0 ? `passed; ${notPromised} not promised` : 'passed';
+  const words = notPromised > 0 ? t`passed; ${notPromised} not promised` : t`passed`;
   return verdictPill('passed', '\u2713', words);
 }
 
@@ -92,6 +93,13 @@ function verdictPill(kind: string, mark: string, words: string): HTMLElement {
     h('span', { 'aria-hidden': 'true' }, mark),
     h('span', {}, words),
   );
+}
+
+/** Leads to the other language, and is written in that one. Who chooses the language listens for it: app.ts. */
+export function languageSwitch(): HTMLElement {
+  const [lang, name] = document.documentElement.lang === 'en' ? ['zh', '中文'] : ['en', 'English'];
+  const onclick = (): void => void dispatchEvent(new CustomEvent('language', { detail: lang }));
+  return h('button', { type: 'button', class: 'plain language for-all', lang, onclick }, name);
 }
 
 export function logo(): HTMLElement {
@@ -149,43 +157,43 @@ const crossPath = 'M11 4 L19 12 M19 4 L11 12';
 /** What the marks mean: the common ones above the timeline, all of them in the help. */
 export function legend(extent: 'common' | 'all'): HTMLElement {
   const roles: Entry[] = [
-    entry('leader', ...inTerms(2, 12, 'term-solid')),
-    entry('candidate', ...inTerms(4, 8, 'term-hatch')),
-    entry('follower', ...inTerms(6, 4, 'term-pale')),
-    ...(extent === 'all' ? [entry('paused', rect(2, 12, 'paused'))] : []),
-    entry('down', rect(2, 12, 'gap'), svg('path', { d: crossPath, class: 'stroke fault thick' })),
+    entry(t`leader`, ...inTerms(2, 12, 'term-solid')),
+    entry(t`candidate`, ...inTerms(4, 8, 'term-hatch')),
+    entry(t`follower`, ...inTerms(6, 4, 'term-pale')),
+    ...(extent === 'all' ? [entry(t`paused`, rect(2, 12, 'paused'))] : []),
+    entry(t`down`, rect(2, 12, 'gap'), svg('path', { d: crossPath, class: 'stroke fault thick' })),
   ];
-  const messages = groupNames.map((name) => entry(name, ...arrow(`group-${name}`, false)));
+  const messages = groupNames.map((name) => entry(translated(name), ...arrow(`group-${name}`, false)));
   const ends: Entry[] = [
-    entry('response', ...arrow('group-append', true)),
+    entry(t`response`, ...arrow('group-append', true)),
     entry(
-      'lost',
+      t`lost`,
       svg('path', { d: 'M2 8 H15', class: 'stroke group-append' }),
       svg('path', { d: crossPath, class: 'stroke fault thick' }),
     ),
     entry(
-      'fsync',
+      t`fsync`,
       svg('path', { d: 'M3 4 V12 M3 8 H24', class: 'stroke disk' }),
       svg('circle', { cx: 25, cy: 8, r: 3.4, class: 'fill disk' }),
     ),
   ];
   const rarer: Entry[] = [
-    entry('pre-vote', svg('path', { d: 'M2 8 H28', class: 'stroke dashed group-vote' })),
-    entry('second copy', svg('path', { d: 'M2 8 H28', class: 'stroke dotted group-append' })),
+    entry(t`pre-vote`, svg('path', { d: 'M2 8 H28', class: 'stroke dashed group-vote' })),
+    entry(t`second copy`, svg('path', { d: 'M2 8 H28', class: 'stroke dotted group-append' })),
   ];
   const operations: Entry[] = [
-    entry('write', rect(3, 10, 'fill group-client')),
-    entry('read', rect(3, 10, 'fill group-client pale')),
-    entry('unknown', svg('path', { d: 'M28 3 H2 V13 H28', class: 'stroke dashed group-client' })),
-    entry('illegal', rect(3, 10, 'illegal-box')),
-    entry('its place in the order', svg('path', { d: 'M15 1 V15', class: 'stroke place' })),
+    entry(t`write`, rect(3, 10, 'fill group-client')),
+    entry(t`read`, rect(3, 10, 'fill group-client pale')),
+    entry(t`unknown`, svg('path', { d: 'M28 3 H2 V13 H28', class: 'stroke dashed group-client' })),
+    entry(t`illegal`, rect(3, 10, 'illegal-box')),
+    entry(t`its place in the order`, svg('path', { d: 'M15 1 V15', class: 'stroke place' })),
   ];
   return h(
     'div',
-    { class: 'legend', role: 'group', 'aria-label': 'Legend' },
-    group(extent === 'all' ? 'members, in the colour of their term' : 'members', roles),
-    group('operations', operations),
-    group('messages', [...messages, ...ends, ...(extent === 'all' ? rarer : [])]),
+    { class: 'legend', role: 'group', 'aria-label': t`Legend` },
+    group(extent === 'all' ? t`members, in the colour of their term` : t`members`, roles),
+    group(t`operations`, operations),
+    group(t`messages`, [...messages, ...ends, ...(extent === 'all' ? rarer : [])]),
   );
 }
 

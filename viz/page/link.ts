@@ -13,7 +13,7 @@ const originNames = ['v', 'build', 'digest'] as const;
 /** The address without its view: two links with the same one show the same run. */
 export function runOfLink(address: URL): string {
   const words = linkWords(address);
-  for (const name of [...viewNames, ...originNames, 'theme', 'cmp']) words.delete(name);
+  for (const name of [...viewNames, ...originNames, 'theme', 'lang', 'cmp']) words.delete(name);
   words.sort();
   return words.toString();
 }

@@ -7,10 +7,10 @@ import type { Progress } from '../model/load_protocol.ts';
 import { readRunFile } from '../model/read_run_file.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { linkWords, runLive } from '../model/run_source.ts';
-import { reasonOf } from '../model/text.ts';
+import { reasonOf, t, translated } from '../model/text.ts';
 import { dashboardPage, type Report, reportOfAddress, reportOfFiles } from './dashboard.ts';
 import { attachStory, fetchGallery, galleryPage } from './gallery.ts';
-import { logo } from './header.ts';
+import { languageSwitch, logo } from './header.ts';
 import '../style/lesson.css';
 import '../style/pages.css';
 
@@ -46,8 +46,8 @@ export class Rooms {
     const swarm = words.get('swarm') ?? words.get('fleet');
     if (lesson !== null)
       this.openLesson(lesson, Number(words.get('step') ?? '1') - 1, words.has('shown') || words.has('embed'));
-    else if (words.has('lessons')) this.host.show(lessonsPage(), 'Lessons \u00b7 detcd');
-    else if (words.has('gallery')) this.later(asked, 'Known bugs', fetchGallery().then(galleryPage));
+    else if (words.has('lessons')) this.host.show(lessonsPage(), t`Lessons \u00b7 detcd`);
+    else if (words.has('gallery')) this.later(asked, t`Known bugs`, fetchGallery().then(galleryPage));
     else if (swarm !== null) this.openSwarm(asked, swarm);
   }
 
@@ -82,11 +82,13 @@ export class Rooms {
     const lesson = findLesson(id);
     if (lesson === undefined) {
       const known = lessons.map((each) => each.id).join(', ');
-      this.host.fail('lesson', `expected one of ${known}; got "${id}"`);
+      this.host.fail(t`lesson`, t`expected one of ${known}; got "${id}"`);
       return;
     }
     const at = Number.isInteger(step) ? step : 0;
-    this.host.whileLoading(lesson.title, async (progress) => {
+    this.host.whileLoading(translated(lesson.title), async (progress) => {
+      // Else the lanes would be seen first.
+      await import('../panels/stage.ts');
       const models = this.player?.lesson === lesson ? this.player.models : await loadLesson(lesson, progress);
       this.player = this.playerOf(lesson, models, at);
       if (isShown) this.player.skipQuestion();
@@ -109,8 +111,8 @@ export class Rooms {
     if (address !== dropped) {
       this.later(asked, address, reportOfAddress(address).then(dashboardPage));
     } else if (this.results === null) {
-      this.host.fail('A swarm\u2019s results', 'the page no longer has the file: drop it here once more');
-    } else this.later(asked, 'A swarm', Promise.resolve(dashboardPage(this.results)));
+      this.host.fail(t`A swarm\u2019s results`, t`the page no longer has the file: drop it here once more`);
+    } else this.later(asked, t`A swarm`, Promise.resolve(dashboardPage(this.results)));
   }
 
   /** A page that takes a moment. */
@@ -120,7 +122,7 @@ export class Rooms {
       { class: 'loading' },
       h('div', { class: 'spinner' }),
       h('h1', {}, name),
-      h('p', { class: 'loading-words', role: 'status' }, 'loading'),
+      h('p', { class: 'loading-words', role: 'status' }, t`loading`),
     );
     this.host.show(waiting, 'detcd');
     page
@@ -143,8 +145,13 @@ function lessonsPage(): HTMLElement {
         'a',
         { class: 'lesson-card', href: `#lesson=${id}` },
         h('span', { class: 'lesson-number', 'aria-hidden': 'true' }, String(at + 1)),
-        h('span', { class: 'lesson-card-text' }, h('strong', {}, title), h('span', {}, summary)),
-        h('span', { class: 'quiet' }, `${steps.length} steps`),
+        h(
+          'span',
+          { class: 'lesson-card-text' },
+          h('strong', {}, translated(title)),
+          h('span', {}, translated(summary)),
+        ),
+        h('span', { class: 'quiet' }, t`${steps.length} steps`),
       ),
     ),
   );
@@ -154,12 +161,13 @@ function lessonsPage(): HTMLElement {
     h(
       'div',
       { class: 'start-card' },
-      h('a', { href: '#', class: 'home', 'aria-label': 'detcd: start page' }, logo()),
-      h('h1', {}, 'Lessons'),
+      h('a', { href: '#', class: 'home', 'aria-label': t`detcd: start page` }, logo()),
+      languageSwitch(),
+      h('h1', {}, t`Lessons`),
       h(
         'p',
         { class: 'lead' },
-        'Each is a real run of the cluster, made in this page while you wait. It stops where something is about to happen, asks what you expect, and then shows what did.',
+        t`Each is a real run of the cluster, made in this page while you wait. It stops where something is about to happen, asks what you expect, and then shows what did.`,
       ),
       forTeachers(),
       h('ol', { class: 'lesson-cards' }, ...cards),
@@ -175,25 +183,25 @@ function forTeachers(): HTMLElement {
       download('detcd.html', page);
       status.textContent = `detcd.html: ${(page.size / 1e6).toFixed(1)} MB`;
     } catch (error) {
-      status.textContent = `Not saved: ${reasonOf(error)}`;
+      status.textContent = t`Not saved: ${reasonOf(error)}`;
     }
   };
   const item = (name: string, words: string): HTMLElement => h('li', {}, h('b', {}, name), words);
   return h(
     'section',
-    { class: 'for-teachers', 'aria-label': 'For a lecture' },
+    { class: 'for-teachers', 'aria-label': t`For a lecture` },
     h(
       'ul',
       {},
-      item('Present', 'On the stage of any lesson: full screen, large type, a clicker, and notes for you.'),
-      item('Share', 'A link and a QR code of one moment, a frame for your slides, a picture, a GIF.'),
-      item('No network?', 'One file has all lessons and the simulator. It runs from a stick.'),
+      item(t`Present`, t`On the stage of any lesson: full screen, large type, a clicker, and notes for you.`),
+      item(t`Share`, t`A link and a QR code of one moment, a frame for your slides, a picture, a GIF.`),
+      item(t`No network?`, t`One file has all lessons and the simulator. It runs from a stick.`),
     ),
     h(
       'p',
       {},
       status,
-      h('button', { type: 'button', class: 'plain', onclick: () => void save() }, 'Save all as one file'),
+      h('button', { type: 'button', class: 'plain', onclick: () => void save() }, t`Save all as one file`),
     ),
   );
 }
@@ -202,7 +210,7 @@ function forTeachers(): HTMLElement {
 async function loadLesson({ runs }: Lesson, progress: Progress): Promise<readonly RunModel[]> {
   const models: RunModel[] = [];
   for (const { name, scenario, seed, bugs } of runs) {
-    const tell: Progress = (words) => progress(runs.length > 1 ? `${name}: ${words}` : words);
+    const tell: Progress = (words) => progress(runs.length > 1 ? `${translated(name)}: ${words}` : words);
     const options = bugs === undefined ? {} : { bugs };
     // One worker at a time: a second one would not be quicker on a small machine.
     const bytes = await runLive({ scenario, seed, options }, tell); // oxlint-disable-line no-await-in-loop

@@ -15,7 +15,7 @@ import type { Workshop } from '../live/workshop.ts';
 import { eventSentence } from '../model/event_words.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { linkWords } from '../model/run_source.ts';
-import { reasonOf } from '../model/text.ts';
+import { reasonOf, t } from '../model/text.ts';
 import { CompareControl } from '../panels/compare.ts';
 import { coneWords } from '../panels/event_panel.ts';
 import { Inspector, splitter } from '../panels/inspector.ts';
@@ -102,7 +102,7 @@ export function openRun(
       side,
       page: root.querySelector('.run') ?? root,
       announce: say,
-      showStage: (plain) => stage((made) => made.show(plain)),
+      setStage: (cast, isShown) => stage((made) => made.set(cast, isShown)),
       compareWith: (other) => compare.with(other),
     },
     close: () => {
@@ -142,7 +142,7 @@ function transportOf(
 /** A live run has a bar of its own, above. */
 function belowLanes(session: Session, transport: TransportBar, stage: () => void): HTMLElement {
   const choice = laneChoice(session);
-  const toStage = button('Stage', 'Stage: watch it in slow motion (S)', stage, 'plain to-stage');
+  const toStage = button(t`Stage`, t`Stage: watch it in slow motion (S)`, stage, 'plain to-stage');
   return h('div', { class: 'below' }, session.live ? null : transport.element, toStage, choice);
 }
 
@@ -224,7 +224,7 @@ async function runAddress(workshop: Workshop): Promise<URL> {
 
 /** Says for a moment that it worked. `say` tells those who do not see it. */
 function showCopied(): void {
-  const note = h('p', { class: 'copied', 'aria-hidden': 'true' }, '\u2713 Link copied');
+  const note = h('p', { class: 'copied', 'aria-hidden': 'true' }, t`\u2713 Link copied`);
   document.querySelector('.run')?.append(note);
   setTimeout(() => note.remove(), 2500);
 }
@@ -240,13 +240,13 @@ async function copyLink(
   if (!session.live) history.replaceState(null, '', link);
   navigator.clipboard?.writeText(link).then(showCopied, () => undefined);
   say(
-    session.live ? 'A link to the run until now is in the clipboard' : 'The address is a link to this view',
+    session.live ? t`A link to the run until now is in the clipboard` : t`The address is a link to this view`,
   );
 }
 
 function announcement(session: Session): string {
   const { selected, model } = session;
-  if (selected < 0) return 'Nothing selected';
+  if (selected < 0) return t`Nothing selected`;
   return `${momentText(model.trace.timesNs[selected] as number)}: ${eventSentence(model, selected)}`;
 }
 
@@ -280,7 +280,7 @@ class LateDialog {
       .catch((error: unknown) => {
         // The next time may find the server there again.
         this.made = null;
-        this.say(`It can't be opened: ${reasonOf(error)}`);
+        this.say(t`It can't be opened: ${reasonOf(error)}`);
       });
   }
 }
@@ -339,15 +339,15 @@ class LateControls {
         // Meanwhile the person may have gone elsewhere.
         if (this.view.timeline.element.isConnected) what(this.made ?? this.make(Fetched));
       })
-      .catch((error: unknown) => this.view.say(`The run can't be changed: ${String(error)}`));
+      .catch((error: unknown) => this.view.say(t`The run can't be changed: ${String(error)}`));
   }
 
   actHere(): void {
     this.use((controls) => controls.actHere());
   }
 
-  actOn(lane: number, atNs: number): void {
-    this.use((controls) => controls.actOn(lane, atNs));
+  actOn(...meant: Parameters<RunControls['actOn']>): void {
+    this.use((controls) => controls.actOn(...meant));
   }
 
   askClient(): void {
@@ -391,7 +391,7 @@ function lateTable(session: Session, go: (event: number) => void, say: (words: s
       })
       .catch((error: unknown) => {
         asked = false;
-        say(`The table can't be opened: ${String(error)}`);
+        say(t`The table can't be opened: ${String(error)}`);
       });
   });
   return place;

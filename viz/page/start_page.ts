@@ -4,9 +4,10 @@ import { Ring } from '../drawing/ring.ts';
 import { palettes } from '../drawing/theme.ts';
 import { LiveRun } from '../live/live_run.ts';
 import { busyCluster } from '../live/live_start.ts';
+import { later, t, translated } from '../model/text.ts';
 import type { CatalogueEntry } from '../model/worker_protocol.ts';
 import { filmAfter, newsAt } from '../panels/stage.ts';
-import { logo } from './header.ts';
+import { languageSwitch, logo } from './header.ts';
 import '../style/live.css';
 import '../style/pages.css';
 
@@ -27,16 +28,18 @@ const brokenRuns = [
   {
     scenario: 'majority-crash',
     href: '#scenario=majority-crash&seed=4&bugs=respond-before-fsync',
-    name: 'majority-crash, broken',
-    words:
+    name: later('majority-crash, broken'),
+    words: later(
       'The same story with a planted bug: members answer before their disks have the data. The checkers find it.',
+    ),
   },
   {
     scenario: 'leader-isolated',
     href: '#scenario=leader-isolated&seed=7&bugs=local-reads',
-    name: 'leader-isolated, a stale read',
-    words:
+    name: later('leader-isolated, a stale read'),
+    words: later(
       'A leader that was cut off goes on answering reads by itself, with a planted bug: find out why in three minutes.',
+    ),
   },
 ];
 
@@ -51,8 +54,8 @@ export function startPage(
 ): HTMLElement {
   const more = h(
     'nav',
-    { class: 'beside-doors', 'aria-label': 'More to see' },
-    h('a', { href: '#gallery' }, 'Known bugs, each in its shortest story'),
+    { class: 'beside-doors', 'aria-label': t`More to see` },
+    h('a', { href: '#gallery' }, t`Known bugs, each in its shortest story`),
   );
   const card = h(
     'div',
@@ -61,15 +64,16 @@ export function startPage(
       'div',
       { class: 'headline' },
       logo(),
-      h('h1', {}, 'Watch machines agree. ', h('br', {}), 'Then break them.'),
+      h('h1', {}, t`Watch machines agree. `, h('br', {}), t`Then break them.`),
       h(
         'p',
         { class: 'lead' },
-        'detcd runs real servers, like those of etcd, on a simulated clock, network and disk. It breaks them on purpose, checks every answer, and can show each run again, exactly.',
+        t`detcd runs real servers, like those of etcd, on a simulated clock, network and disk. It breaks them on purpose, checks every answer, and can show each run again, exactly.`,
       ),
     ),
     mistake === null ? null : errorBox(mistake),
     h('div', { class: 'doors' }, ...doors(pick)),
+    languageSwitch(),
     more,
   );
   void scenarios.then((found) => {
@@ -78,16 +82,16 @@ export function startPage(
         h(
           'a',
           { href: '#scenario=leader-isolated&seed=7&bugs=local-reads' },
-          'A stale read: find out why in three minutes',
+          t`A stale read: find out why in three minutes`,
         ),
-        h('a', { href: '#live=on' }, 'An empty cluster, live'),
+        h('a', { href: '#live=on' }, t`An empty cluster, live`),
       );
       card.append(startForm(found), catalogueOf(linksTo(found)));
       // The doors work without it.
       runBehind(more).catch(() => undefined);
     }
     card.append(
-      h('h2', {}, 'On the command line'),
+      h('h2', {}, t`On the command line`),
       h('pre', {}, 'npx detcd run leader-isolated --seed 42 --out runs\nnpx detcd swarm --time 10m'),
     );
   });
@@ -102,7 +106,10 @@ function linksTo(scenarios: readonly CatalogueEntry[]): readonly StoryLink[] {
     name,
     words: sentence,
   }));
-  return [...brokenRuns.filter(isThere).toReversed(), ...stories];
+  const broken = brokenRuns
+    .filter(isThere)
+    .map(({ href, name, words }) => ({ href, name: translated(name), words: translated(words) }));
+  return [...broken.toReversed(), ...stories];
 }
 
 /** A beginner, a teacher, somebody with a failure, somebody with a swarm's report: one click each. */
@@ -117,30 +124,30 @@ function doors(pick: () => void): HTMLElement[] {
     door(
       '#lesson=agree',
       'M4 6 L16 2 L28 6 L16 10 Z M9 9 V16 C12 19 20 19 23 16 V9 M28 6 V15',
-      'I want to understand',
-      'How do computers agree, even when some of them fail? Five short lessons, from zero.',
-      'Begin',
+      t`I want to understand`,
+      t`How do computers agree, even when some of them fail? Five short lessons, from zero.`,
+      t`Begin`,
     ),
     door(
       '#lessons',
       'M3 3 H29 V19 H3 Z M16 19 V23 M10 27 L16 23 L22 27 M9 14 L14 9 L18 12 L23 7',
-      'I teach',
-      'All lessons, a presenter mode with notes, clips for slides, one file for a stick.',
-      'See the lessons',
+      t`I teach`,
+      t`All lessons, a presenter mode with notes, clips for slides, one file for a stick.`,
+      t`See the lessons`,
     ),
     door(
       null,
       'M4 8 H28 M4 16 H14 M20 12 L28 20 M28 12 L20 20 M4 24 H28',
-      'I have a failure',
-      'Drop its trace (.detcd) anywhere on this page. It opens where a guarantee broke.',
-      'Choose a trace',
+      t`I have a failure`,
+      t`Drop its trace (.detcd) anywhere on this page. It opens where a guarantee broke.`,
+      t`Choose a trace`,
     ),
     door(
       null,
       'M4 26 V16 H9 V26 M13 26 V8 H18 V26 M22 26 V12 H27 V26',
-      'I have a swarm\u2019s report',
-      'Drop its results (.jsonl), all shards at once: failures by their cause, each a click from its run.',
-      'Choose results',
+      t`I have a swarm\u2019s report`,
+      t`Drop its results (.jsonl), all shards at once: failures by their cause, each a click from its run.`,
+      t`Choose results`,
     ),
   ];
 }
@@ -171,7 +178,7 @@ async function runBehind(place: HTMLElement): Promise<void> {
   const turn = (nowMs: number): void => {
     if (!place.isConnected) return live.close();
     requestAnimationFrame(turn);
-    const label = isPlaying ? 'Pause' : 'Play';
+    const label = isPlaying ? t`Pause` : t`Play`;
     if (go.textContent !== label) go.textContent = label;
     if (!isPlaying || nowMs - lastMs < frameMsMin) return;
     const { model } = live;
@@ -184,7 +191,7 @@ async function runBehind(place: HTMLElement): Promise<void> {
     }
     draw();
   };
-  place.after(h('div', { class: 'behind' }, picture, h('p', {}, h('b', {}, 'live'), news, go)));
+  place.after(h('div', { class: 'behind' }, picture, h('p', {}, h('b', {}, t`live`), news, go)));
   draw();
   turn(performance.now());
 }
@@ -204,8 +211,8 @@ function catalogueOf(links: readonly StoryLink[]): HTMLElement {
   const search = h('input', {
     type: 'search',
     class: 'find',
-    placeholder: 'Find: partition, disk, lease \u2026',
-    'aria-label': 'Find scenarios by words',
+    placeholder: t`Find: partition, disk, lease \u2026`,
+    'aria-label': t`Find scenarios by words`,
   });
   const render = (): void => {
     const words = search.value.toLowerCase().split(/\s+/).filter(Boolean);
@@ -220,8 +227,8 @@ function catalogueOf(links: readonly StoryLink[]): HTMLElement {
     );
     found.textContent =
       shown.length === links.length
-        ? `${links.length} stories`
-        : `${shown.length} of ${links.length} stories`;
+        ? t`${links.length} stories`
+        : t`${shown.length} of ${links.length} stories`;
   };
   search.addEventListener('input', render);
   render();
@@ -231,7 +238,7 @@ function catalogueOf(links: readonly StoryLink[]): HTMLElement {
     h(
       'div',
       { class: 'catalogue-head' },
-      h('h2', { id: 'catalogue-title' }, 'Run a story now, in this page'),
+      h('h2', { id: 'catalogue-title' }, t`Run a story now, in this page`),
       search,
     ),
     found,
@@ -241,7 +248,12 @@ function catalogueOf(links: readonly StoryLink[]): HTMLElement {
 
 /** Never a stack. */
 function errorBox({ name, reason }: Mistake): HTMLElement {
-  return h('div', { class: 'error', role: 'alert' }, h('strong', {}, `\u2717 ${name}`), h('p', {}, reason));
+  return h(
+    'div',
+    { class: 'error', role: 'alert' },
+    h('strong', {}, `\u2717 ${name}`),
+    h('p', {}, translated(reason)),
+  );
 }
 
 // --- live runs
@@ -269,8 +281,8 @@ export function startForm(scenarios: readonly CatalogueEntry[]): HTMLElement {
   const scenario = h(
     'select',
     { id: 'live-scenario' },
-    h('option', { value: '' }, 'nothing but what I do'),
-    h('option', { value: traffic }, 'nothing, while its clients put and get'),
+    h('option', { value: '' }, t`nothing but what I do`),
+    h('option', { value: traffic }, t`nothing, while its clients put and get`),
     ...scenarios.map(({ name }) => h('option', { value: name }, name)),
   );
   const number = (id: string, low: number, high: number): HTMLInputElement =>
@@ -292,15 +304,15 @@ export function startForm(scenarios: readonly CatalogueEntry[]): HTMLElement {
   const form = h(
     'form',
     { class: 'live-form', 'aria-labelledby': 'live-title' },
-    h('h2', { id: 'live-title' }, 'Or start a cluster, and do to it what you like'),
+    h('h2', { id: 'live-title' }, t`Or start a cluster, and do to it what you like`),
     h(
       'div',
       { class: 'live-fields' },
-      field('What happens to it', scenario),
-      field('Members', members),
-      field('Clients', clients),
-      field('Seed', seed),
-      h('button', { type: 'submit', class: 'main' }, 'Start it'),
+      field(t`What happens to it`, scenario),
+      field(t`Members`, members),
+      field(t`Clients`, clients),
+      field(t`Seed`, seed),
+      h('button', { type: 'submit', class: 'main' }, t`Start it`),
     ),
   );
   form.addEventListener('submit', (event) => {

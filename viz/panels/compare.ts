@@ -11,7 +11,7 @@ import { eventSentence } from '../model/event_words.ts';
 import { readRunFile } from '../model/read_run_file.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { fetchTrace } from '../model/run_source.ts';
-import { reasonOf } from '../model/text.ts';
+import { reasonOf, t } from '../model/text.ts';
 import type { ColumnTrace } from '../model/trace.ts';
 import { Inspector } from './inspector.ts';
 
@@ -33,7 +33,7 @@ export class CompareControl {
     type: 'file',
     accept: '.detcd,.gz',
     hidden: true,
-    'aria-label': 'Trace file to compare with',
+    'aria-label': t`Trace file to compare with`,
     class: 'compare-file',
   });
   private shown: Comparison | null = null;
@@ -78,7 +78,7 @@ export class CompareControl {
 
   private async load(name: string, bytes: () => Promise<Uint8Array>): Promise<void> {
     this.close();
-    const status = h('p', { class: 'difference', role: 'status' }, `loading ${name}`);
+    const status = h('p', { class: 'difference', role: 'status' }, t`loading ${name}`);
     this.places.top.append(status);
     try {
       const model = await readRunFile(await bytes(), () => undefined);
@@ -129,7 +129,7 @@ function compareRuns(
   theme: Theme,
   tooltip: Tooltip,
   close: () => void,
-  name = `${other.info.scenario}, seed ${other.info.seed}`,
+  name = t`${other.info.scenario}, seed ${other.info.seed}`,
 ): Comparison {
   const second = new Session(other);
   const timeline = new Timeline(second, theme);
@@ -139,7 +139,7 @@ function compareRuns(
     second.reveal(event);
     second.select(event);
   };
-  const inspector = new Inspector(second, go, 'Inspector of the other run');
+  const inspector = new Inspector(second, go, t`Inspector of the other run`);
   const { trace } = session.model;
   const at = firstDifference(trace, other.trace);
   const show = (): void => {
@@ -151,16 +151,16 @@ function compareRuns(
   };
   const banner = h(
     'section',
-    { class: 'difference', 'aria-label': 'Comparison' },
+    { class: 'difference', 'aria-label': t`Comparison` },
     h(
       'div',
-      { class: 'difference-text', tabindex: 0, role: 'group', 'aria-label': 'Where the two part' },
+      { class: 'difference-text', tabindex: 0, role: 'group', 'aria-label': t`Where the two part` },
       ...differenceWords(session.model, other, at),
     ),
-    h('button', { type: 'button', class: 'plain', onclick: show }, 'Show the first difference'),
+    h('button', { type: 'button', class: 'plain', onclick: show }, t`Show the first difference`),
     h(
       'button',
-      { type: 'button', class: 'close', 'aria-label': 'Stop comparing (D)', onclick: close },
+      { type: 'button', class: 'close', 'aria-label': t`Stop comparing (D)`, onclick: close },
       '\u00d7',
     ),
   );
@@ -189,26 +189,26 @@ function tie(a: Session, b: Session): void {
 function differenceWords(a: RunModel, b: RunModel, at: number): Child[] {
   if (at === a.trace.length && at === b.trace.length)
     return [
-      h('p', {}, h('strong', {}, 'The two runs are equal, '), `all ${at.toLocaleString('en-US')} events.`),
+      h('p', {}, h('strong', {}, t`The two runs are equal, `), t`all ${at.toLocaleString('en-US')} events.`),
     ];
   const sentence = (model: RunModel, event: number): string =>
     event < 0 || event >= model.trace.length
-      ? 'nothing more'
+      ? t`nothing more`
       : `${momentText(model.trace.timesNs[event] as number)}: ${eventSentence(model, event)}`;
   const lanes = laneDifferences(a.trace, b.trace, a.info.lanes).map(({ lane, a: mine, b: theirs }) => {
     const [model, event] = mine >= 0 ? [a, mine] : [b, theirs];
-    return `${lane.name} from ${momentText(model.trace.timesNs[event] as number)}`;
+    return t`${lane.name} from ${momentText(model.trace.timesNs[event] as number)}`;
   });
   return [
-    h('p', {}, h('strong', {}, `Equal up to event ${at.toLocaleString('en-US')}. `), 'Then'),
+    h('p', {}, h('strong', {}, t`Equal up to event ${at.toLocaleString('en-US')}. `), t`Then`),
     h(
       'dl',
       { class: 'facts' },
-      h('dt', {}, 'this run'),
+      h('dt', {}, t`this run`),
       h('dd', {}, sentence(a, at)),
-      h('dt', {}, 'the other'),
+      h('dt', {}, t`the other`),
       h('dd', {}, sentence(b, at)),
-      h('dt', {}, 'by lane'),
+      h('dt', {}, t`by lane`),
       h('dd', {}, lanes.join(', ')),
     ),
   ];

@@ -16,7 +16,7 @@ import { inFlightAt, type LinkTraffic, messageChip, otherEnd, Outcome } from '..
 import { noteLane } from '../model/notes.ts';
 import { operationPath, type PathEvent } from '../model/operation_path.ts';
 import type { Operation } from '../model/operations.ts';
-import { countWords, plainName } from '../model/text.ts';
+import { countWords, later, plainName, t, translated } from '../model/text.ts';
 import { facts, jump, section } from './parts.ts';
 
 const effectsMax = 24;
@@ -37,7 +37,7 @@ export function eventPanel(
     operation !== undefined && session.selectedOperation >= 0
       ? callSentence(model, operation)
       : eventSentence(model, event);
-  const name = plainName(kindSchemas[trace.kinds[event] as number]?.name ?? 'event');
+  const name = translated(plainName(kindSchemas[trace.kinds[event] as number]?.name ?? 'event'));
   const head = h(
     'section',
     { class: 'part head' },
@@ -45,13 +45,13 @@ export function eventPanel(
       'div',
       { class: 'head-line' },
       h('span', { class: 'kind' }, name),
-      h('span', { class: 'quiet' }, `event ${countWords(event)}`),
+      h('span', { class: 'quiet' }, t`event ${countWords(event)}`),
       h(
         'button',
         {
           type: 'button',
           class: 'close',
-          'aria-label': 'Back to the run (Escape)',
+          'aria-label': t`Back to the run (Escape)`,
           onclick: () => session.select(-1),
         },
         '\u00d7',
@@ -61,7 +61,7 @@ export function eventPanel(
     h(
       'p',
       { class: 'quiet' },
-      `at ${momentText(trace.timesNs[event] as number)} on ${laneName(model, noted < 0 ? (trace.lanes[event] as number) : noted)}`,
+      t`at ${momentText(trace.timesNs[event] as number)} on ${laneName(model, noted < 0 ? (trace.lanes[event] as number) : noted)}`,
     ),
   );
   const rows = argumentRows(model, event);
@@ -70,7 +70,7 @@ export function eventPanel(
     ...(operation === undefined
       ? []
       : [operationSection(session, operation), pathSection(session, operation, go)]),
-    ...(rows.length === 0 ? [] : [section('Arguments', facts(rows))]),
+    ...(rows.length === 0 ? [] : [section(t`Arguments`, facts(rows))]),
     chainSection(session, event, go),
     coneSection(session),
     ...memberSection(session, event, go),
@@ -93,23 +93,28 @@ function operationOf(session: Session, event: number): Operation | undefined {
   return carries ? operations.byId(trace.arg(event, 1)) : undefined;
 }
 
-const statusWords = ['ok', 'failed', 'unknown'];
+const statusWords = [later('ok'), later('failed'), later('unknown')];
 
 function operationSection(session: Session, operation: Operation): HTMLElement {
   const place =
     operation.order > 0
-      ? `number ${operation.order} of ${operation.orderOf} on ${operation.key}, at ${momentText(Math.round(operation.placeNs))}`
-      : 'none';
+      ? t`number ${operation.order} of ${operation.orderOf} on ${operation.key}, at ${momentText(Math.round(operation.placeNs))}`
+      : t`none`;
   return section(
-    'Operation',
-    operation.illegal === '' ? null : h('p', { class: 'illegal' }, `\u2717 Illegal: ${operation.illegal}`),
+    t`Operation`,
+    operation.illegal === ''
+      ? null
+      : h('p', { class: 'illegal' }, t`\u2717 Illegal: ${translated(operation.illegal)}`),
     facts([
-      ['client', laneName(session.model, operation.lane)],
-      ['call', operation.words],
-      ['status', operation.returnEvent < 0 ? 'never returned' : (statusWords[operation.status] ?? '')],
-      ['result', operation.result === '' ? 'none' : operation.result],
-      ['took', durationText(operation.endNs - operation.startNs)],
-      ['place', place],
+      [t`client`, laneName(session.model, operation.lane)],
+      [t`call`, operation.words],
+      [
+        t`status`,
+        operation.returnEvent < 0 ? t`never returned` : translated(statusWords[operation.status] ?? ''),
+      ],
+      [t`result`, operation.result === '' ? t`none` : translated(operation.result)],
+      [t`took`, durationText(operation.endNs - operation.startNs)],
+      [t`place`, place],
     ]),
   );
 }
@@ -135,18 +140,18 @@ function chainSection(session: Session, event: number, go: (event: number) => vo
     .filter((effect) => effect !== event && trace.kinds[effect] !== Kind.log)
     .slice(0, siblingsMax);
   return section(
-    'Cause and effect',
-    h('h4', {}, 'caused by ', h('kbd', {}, '[')),
-    cause < 0 ? h('p', { class: 'quiet' }, 'nothing in the trace') : link(cause),
+    t`Cause and effect`,
+    h('h4', {}, t`caused by `, h('kbd', {}, '[')),
+    cause < 0 ? h('p', { class: 'quiet' }, t`nothing in the trace`) : link(cause),
     ...(other >= 0 && other !== cause && !caused.includes(other)
-      ? [h('h4', {}, 'other end ', h('kbd', {}, 'M')), link(other)]
+      ? [h('h4', {}, t`other end `, h('kbd', {}, 'M')), link(other)]
       : []),
-    h('h4', {}, 'caused ', h('kbd', {}, ']')),
+    h('h4', {}, t`caused `, h('kbd', {}, ']')),
     ...(caused.length === 0
-      ? [h('p', { class: 'quiet' }, 'nothing')]
+      ? [h('p', { class: 'quiet' }, t`nothing`)]
       : caused.slice(0, effectsMax).map(link)),
-    more > 0 ? h('p', { class: 'quiet' }, `and ${more} more`) : null,
-    ...(siblings.length === 0 ? [] : [h('h4', {}, 'in the same step'), ...siblings.map(link)]),
+    more > 0 ? h('p', { class: 'quiet' }, t`and ${more} more`) : null,
+    ...(siblings.length === 0 ? [] : [h('h4', {}, t`in the same step`), ...siblings.map(link)]),
   );
 }
 
@@ -157,20 +162,23 @@ function memberSection(session: Session, event: number, go: (event: number) => v
   if (life === undefined) return [];
   const state = memberStateAt(model.trace, life, model.progress.get(lane), event);
   const role = state.role;
-  const leader = role === undefined || role.leader === 0 ? 'unknown' : `n${role.leader}`;
+  const leader = role === undefined || role.leader === 0 ? t`unknown` : `n${role.leader}`;
   return [
     section(
-      `${laneName(model, lane)} at this moment`,
+      t`${laneName(model, lane)} at this moment`,
       facts([
         [
-          'role',
-          state.gap?.kind ?? (role === undefined ? 'not started' : plainName(roleNames[role.role] ?? '')),
+          t`role`,
+          translated(
+            state.gap?.kind ??
+              (role === undefined ? later('not started') : plainName(roleNames[role.role] ?? '')),
+          ),
         ],
-        ['term', role === undefined ? '' : String(role.term)],
-        ['leader', leader],
-        ['commit index', String(state.commit)],
-        ['applied index', String(state.applied)],
-        ['revision', String(state.revision)],
+        [t`term`, role === undefined ? '' : String(role.term)],
+        [t`leader`, leader],
+        [t`commit index`, String(state.commit)],
+        [t`applied index`, String(state.applied)],
+        [t`revision`, String(state.revision)],
       ]),
     ),
     storageSections(session, lane, event, go),
@@ -189,9 +197,9 @@ function pathSection(session: Session, operation: Operation, go: (event: number)
   });
   const more = events.length - rows.length;
   return section(
-    'Its way through the cluster',
-    ...(rows.length === 0 ? [h('p', { class: 'quiet' }, 'its request reached no member')] : rows),
-    more > 0 ? h('p', { class: 'quiet' }, `and ${more} more`) : null,
+    t`Its way through the cluster`,
+    ...(rows.length === 0 ? [h('p', { class: 'quiet' }, t`its request reached no member`)] : rows),
+    more > 0 ? h('p', { class: 'quiet' }, t`and ${more} more`) : null,
   );
 }
 
@@ -200,35 +208,35 @@ function stepWords({ model }: Session, { event, step }: PathEvent): string {
   const name = laneName(model, trace.lanes[event] as number);
   switch (step) {
     case 'request':
-      return `${name} gets the request`;
+      return t`${name} gets the request`;
     case 'proposal':
-      return `${name} passes the proposal on to ${laneName(model, trace.arg(event, 0))}`;
+      return t`${name} passes the proposal on to ${laneName(model, trace.arg(event, 0))}`;
     case 'read index':
-      return `${name}: ReadIndex, to ${laneName(model, trace.arg(event, 0))}`;
+      return t`${name}: ReadIndex, to ${laneName(model, trace.arg(event, 0))}`;
     case 'append':
-      return `${name} appends ${entryRange(trace.arg(event, 0), trace.arg(event, 1))}, term ${trace.arg(event, 2)}`;
+      return t`${name} appends ${entryRange(trace.arg(event, 0), trace.arg(event, 1))}, term ${trace.arg(event, 2)}`;
     case 'fsync':
-      return trace.arg(event, 1) === 0 ? `${name} has it on its disk` : `${name}: the sync failed`;
+      return trace.arg(event, 1) === 0 ? t`${name} has it on its disk` : t`${name}: the sync failed`;
     case 'commit':
-      return `${name} knows index ${trace.arg(event, 0)} committed`;
+      return t`${name} knows index ${trace.arg(event, 0)} committed`;
     case 'apply':
-      return `${name} has applied index ${trace.arg(event, 0)}, revision ${trace.arg(event, 1)}`;
+      return t`${name} has applied index ${trace.arg(event, 0)}, revision ${trace.arg(event, 1)}`;
     case 'answer':
-      return `${name} answers`;
+      return t`${name} answers`;
     default:
       return name;
   }
 }
 
 function entryRange(first: number, count: number): string {
-  return count === 1 ? `entry ${first}` : `entries ${first} to ${first + count - 1}`;
+  return count === 1 ? t`entry ${first}` : t`entries ${first} to ${first + count - 1}`;
 }
 
 const depths = [
-  { hops: Infinity, words: 'all', label: 'All that it follows from and leads to' },
-  { hops: 1, words: '1', label: 'Up to 1 message away' },
-  { hops: 2, words: '2', label: 'Up to 2 messages away' },
-  { hops: 4, words: '4', label: 'Up to 4 messages away' },
+  { hops: Infinity, words: later('all'), label: later('All that it follows from and leads to') },
+  { hops: 1, words: '1', label: later('Up to 1 message away') },
+  { hops: 2, words: '2', label: later('Up to 2 messages away') },
+  { hops: 4, words: '4', label: later('Up to 4 messages away') },
 ] as const;
 
 /** How far the cone goes, and what it holds; a button to show it as long as it is not. */
@@ -237,11 +245,11 @@ function coneSection(session: Session): HTMLElement {
   const key = h('kbd', {}, 'C');
   if (shown === null) {
     return section(
-      'Causal cone',
+      t`Causal cone`,
       h(
         'button',
         { type: 'button', class: 'plain wide', onclick: () => session.showCone(Infinity) },
-        'Dim all that it neither follows from nor leads to ',
+        t`Dim all that it neither follows from nor leads to `,
         key,
       ),
     );
@@ -249,59 +257,59 @@ function coneSection(session: Session): HTMLElement {
   const { order, cone } = shown;
   const counts = countCone(model.trace, order, cone);
   return section(
-    'Causal cone',
+    t`Causal cone`,
     h(
       'div',
-      { class: 'choices', role: 'group', 'aria-label': 'How many messages away the cone ends' },
-      h('span', { class: 'quiet' }, 'messages away'),
+      { class: 'choices', role: 'group', 'aria-label': t`How many messages away the cone ends` },
+      h('span', { class: 'quiet' }, t`messages away`),
       ...depths.map(({ hops, words, label }) =>
         h(
           'button',
           {
             type: 'button',
             class: 'plain',
-            'aria-label': label,
+            'aria-label': translated(label),
             'aria-pressed': String(hops === cone.hopsMax),
             onclick: () => session.showCone(hops),
           },
-          words,
+          translated(words),
         ),
       ),
     ),
     facts([
-      ['follows from', eventsOn(counts.past, counts.pastLanes)],
-      ['leads to', eventsOn(counts.future, counts.futureLanes)],
+      [t`follows from`, eventsOn(counts.past, counts.pastLanes)],
+      [t`leads to`, eventsOn(counts.future, counts.futureLanes)],
     ]),
     h(
       'p',
       { class: 'quiet' },
-      'A member\u2019s new life follows from the last write that was on its disk, not from what it only remembered.',
+      t`A member\u2019s new life follows from the last write that was on its disk, not from what it only remembered.`,
     ),
     h(
       'button',
       { type: 'button', class: 'plain wide', onclick: () => session.showCone(null) },
-      'Show everything again ',
+      t`Show everything again `,
       key,
     ),
   );
 }
 
 function eventsOn(events: number, lanes: number): string {
-  if (events === 0) return 'nothing';
-  return `${countWords(events)} ${events === 1 ? 'event' : 'events'} on ${lanes} ${lanes === 1 ? 'lane' : 'lanes'}`;
+  if (events === 0) return t`nothing`;
+  return t`${events} events on ${lanes} lanes`;
 }
 
 /** What the live region says when the cone is shown or not any more. */
 export function coneWords({ cone, model }: Session): string {
-  if (cone === null) return 'Every event is shown again';
+  if (cone === null) return t`Every event is shown again`;
   const { past, future } = countCone(model.trace, cone.order, cone.cone);
-  return `The causal cone: it follows from ${countWords(past)} events and leads to ${countWords(future)}`;
+  return t`The causal cone: it follows from ${countWords(past)} events and leads to ${countWords(future)}`;
 }
 
 const durabilityWords: Readonly<Record<Durability, string>> = {
-  durable: 'durable',
-  syncing: 'sync under way',
-  cached: 'page cache only',
+  durable: later('durable'),
+  syncing: later('sync under way'),
+  cached: later('page cache only'),
 };
 
 const restMs = 80;
@@ -324,24 +332,25 @@ function storageSections(
 /** The end of a member's log, with where each entry is: solid on the platter, hatched in the page cache. */
 function logSection(session: Session, lane: number, event: number, go: (event: number) => void): HTMLElement {
   const entries = raftLogAt(session.model, lane, event);
-  if (entries.length === 0) return section('Log', h('p', { class: 'quiet' }, 'no entries in the trace yet'));
+  if (entries.length === 0)
+    return section(t`Log`, h('p', { class: 'quiet' }, t`no entries in the trace yet`));
   const volatile = entries.filter(({ durability }) => durability !== 'durable').length;
   const cells = entries.toReversed().map((entry) => cell(entry, go));
   return section(
-    'Log, its last entries',
+    t`Log, its last entries`,
     h('div', { class: 'log-cells' }, ...cells),
     h(
       'p',
       { class: 'quiet' },
-      `up to index ${entries[0]?.index ?? 0}; `,
-      volatile === 0 ? 'all durable' : `${volatile} would not survive a crash now`,
+      t`up to index ${entries[0]?.index ?? 0}; `,
+      volatile === 0 ? t`all durable` : t`${volatile} would not survive a crash now`,
     ),
   );
 }
 
 function cell(entry: LogEntry, go: (event: number) => void): HTMLElement {
-  const progress = entry.applied ? 'applied' : entry.committed ? 'committed' : 'not committed';
-  const words = `entry ${entry.index}, term ${entry.term}: ${durabilityWords[entry.durability]}, ${progress}`;
+  const progress = entry.applied ? t`applied` : entry.committed ? t`committed` : t`not committed`;
+  const words = t`entry ${entry.index}, term ${entry.term}: ${translated(durabilityWords[entry.durability])}, ${progress}`;
   return h(
     'button',
     {
@@ -365,21 +374,20 @@ function diskSection(session: Session, lane: number, event: number): HTMLElement
   const sum = lost.reduce((total, file) => total + file.cachedBytes, 0);
   const verdict =
     sum === 0 && looseNames.length === 0
-      ? 'A crash now would lose nothing that was written.'
-      : `A crash now could lose ${bytesText(sum)} in ${lost.length} ${lost.length === 1 ? 'file' : 'files'}` +
-        `${looseNames.length === 0 ? '' : ` and ${looseNames.length} changes of names`}.`;
+      ? t`A crash now would lose nothing that was written.`
+      : t`A crash now could lose ${bytesText(sum)} in ${lost.length} files${looseNames.length === 0 ? '' : t` and ${looseNames.length} changes of names`}.`;
   return section(
-    'Disk',
+    t`Disk`,
     h('p', { class: sum > 0 ? 'at-risk' : '' }, verdict),
     lyingSyncs === 0
       ? null
       : h(
           'p',
           { class: 'illegal' },
-          `${lyingSyncs} syncs said done and were not: more than shown may be lost.`,
+          t`${lyingSyncs} syncs said done and were not: more than shown may be lost.`,
         ),
     files.length === 0
-      ? h('p', { class: 'quiet' }, 'no files')
+      ? h('p', { class: 'quiet' }, t`no files`)
       : h('ul', { class: 'files' }, ...files.map(fileRow)),
   );
 }
@@ -389,8 +397,8 @@ function fileRow(file: FileState): HTMLElement {
   const share = bytes === 0 ? 0 : Math.min(1, cachedBytes / bytes);
   const cached =
     cachedBytes === 0
-      ? 'durable'
-      : `${bytesText(cachedBytes)} in the page cache${syncingBytes > 0 ? ', sync under way' : ''}`;
+      ? t`durable`
+      : t`${bytesText(cachedBytes)} in the page cache${syncingBytes > 0 ? t`, sync under way` : ''}`;
   const bar = h('span', { class: 'file-bar', 'aria-hidden': 'true' }, h('span', { class: 'file-cached' }));
   // A sliver is shown even of little: it is what a crash would take.
   (bar.firstChild as HTMLElement).style.width = cachedBytes === 0 ? '0' : `${Math.max(8, share * 100)}%`;
@@ -420,13 +428,13 @@ function linksSection(session: Session, event: number, go: (event: number) => vo
   const links = inFlightAt(model, event);
   const sum = links.reduce((total, { rows }) => total + rows.length, 0);
   return section(
-    'Network',
-    ...cuts.map(({ words }) => h('p', { class: 'at-risk' }, words)),
+    t`Network`,
+    ...cuts.map(({ words }) => h('p', { class: 'at-risk' }, translated(words))),
     sum === 0
-      ? h('p', { class: 'quiet' }, 'nothing in flight')
-      : h('p', {}, `${sum} in flight on ${links.length} ${links.length === 1 ? 'link' : 'links'}`),
+      ? h('p', { class: 'quiet' }, t`nothing in flight`)
+      : h('p', {}, t`${sum} in flight on ${links.length} links`),
     ...links.slice(0, linksMax).flatMap((link) => linkRows(session, link, atNs, go)),
-    links.length > linksMax ? h('p', { class: 'quiet' }, `and ${links.length - linksMax} more links`) : null,
+    links.length > linksMax ? h('p', { class: 'quiet' }, t`and ${links.length - linksMax} more links`) : null,
   );
 }
 
@@ -439,7 +447,7 @@ function linkRows(
   const { trace, messages } = model;
   const shown = rows.slice(0, perLinkMax).map((row) => {
     const age = atNs - (messages.sentNs[row] as number);
-    const lost = messages.outcomes[row] === Outcome.dropped ? ', will be lost' : '';
+    const lost = messages.outcomes[row] === Outcome.dropped ? t`, will be lost` : '';
     const words = `${messageChip(trace, messages, row)}${lost}`;
     return jump(words, `\u2212${durationText(age)}`, () => go(messages.sendEvents[row] as number));
   });
@@ -447,7 +455,7 @@ function linkRows(
   return [
     h('h4', {}, `${laneName(model, from)} \u2192 ${laneName(model, to)}`),
     ...shown,
-    more > 0 ? h('p', { class: 'quiet' }, `and ${more} more`) : null,
+    more > 0 ? h('p', { class: 'quiet' }, t`and ${more} more`) : null,
   ];
 }
 
@@ -459,17 +467,20 @@ function clocksSection(session: Session, event: number): HTMLElement | null {
     const clock = clockAt(model.info.interventions, i + 1, atNs);
     return isTrue(clock) ? [] : [[lane.name, clockWords(clock)] as const];
   });
-  return rows.length === 0 ? null : section('Clocks that are wrong', facts(rows));
+  return rows.length === 0 ? null : section(t`Clocks that are wrong`, facts(rows));
 }
 
 function clockWords({ offsetNs, driftPpm, frozen, steppedNs }: ReturnType<typeof clockAt>): string {
   const parts: string[] = [];
-  if (offsetNs !== 0) parts.push(`${durationText(Math.abs(offsetNs))} ${offsetNs > 0 ? 'ahead' : 'behind'}`);
-  if (frozen) parts.push('stands still');
-  else if (driftPpm !== 0) parts.push(`${Math.abs(driftPpm)} ppm too ${driftPpm > 0 ? 'fast' : 'slow'}`);
+  const [offset, ppm, step] = [
+    durationText(Math.abs(offsetNs)),
+    Math.abs(driftPpm),
+    durationText(Math.abs(steppedNs)),
+  ];
+  if (offsetNs !== 0) parts.push(offsetNs > 0 ? t`${offset} ahead` : t`${offset} behind`);
+  if (frozen) parts.push(t`stands still`);
+  else if (driftPpm !== 0) parts.push(driftPpm > 0 ? t`${ppm} ppm too fast` : t`${ppm} ppm too slow`);
   if (steppedNs !== 0)
-    parts.push(
-      `time of day set ${steppedNs > 0 ? 'forward' : 'back'} by ${durationText(Math.abs(steppedNs))}`,
-    );
+    parts.push(steppedNs > 0 ? t`time of day set forward by ${step}` : t`time of day set back by ${step}`);
   return parts.join('; ');
 }

@@ -5,7 +5,7 @@ import { h, replaceChildren } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import { argumentRows, eventSentence, laneName } from '../model/event_words.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { countWords, plainName } from '../model/text.ts';
+import { plainName, t, translated } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 
 const rowHeight = 24;
@@ -32,33 +32,33 @@ export class EventTable {
     this.go = go;
     const { model } = session;
     this.lane = select('Lane', [
-      ['-1', 'every lane'],
+      ['-1', t`every lane`],
       ...model.info.lanes.map(({ id, name }) => [String(id), name] as const),
     ]);
-    this.kind = select('Kind', [['-1', 'every kind']]);
+    this.kind = select('Kind', [['-1', t`every kind`]]);
     this.scroller = h(
       'div',
-      { class: 'table-scroller', role: 'table', tabindex: 0, 'aria-label': 'Events' },
+      { class: 'table-scroller', role: 'table', tabindex: 0, 'aria-label': t`Events` },
       h('div', { role: 'rowgroup', class: 'table-top' }, this.head),
       this.space,
     );
     this.space.append(this.body);
     this.element = h(
       'section',
-      { class: 'event-table', 'aria-label': 'Event table', hidden: true },
+      { class: 'event-table', 'aria-label': t`Event table`, hidden: true },
       h(
         'div',
         { class: 'table-bar' },
         this.lane,
         this.kind,
-        h('label', { for: 'only-hits' }, this.onlyHits, 'only what the search found'),
+        h('label', { for: 'only-hits' }, this.onlyHits, t`only what the search found`),
         this.count,
         h(
           'button',
           {
             type: 'button',
             class: 'close',
-            'aria-label': 'Close the table (B)',
+            'aria-label': t`Close the table (B)`,
             onclick: () => session.showTable(false),
           },
           '\u00d7',
@@ -114,7 +114,7 @@ export class EventTable {
     // Of a live run anything may still come.
     if (live) present.fill(1);
     kindSchemas.forEach(({ name }, kind) => {
-      if (present[kind] === 1) this.kind.append(h('option', { value: kind }, plainName(name)));
+      if (present[kind] === 1) this.kind.append(h('option', { value: kind }, translated(plainName(name))));
     });
   }
 
@@ -135,7 +135,7 @@ export class EventTable {
     this.scroller.classList.toggle('in-words', columns.includes('what happened'));
     replaceChildren(this.head, ...columns.map((name) => h('span', { role: 'columnheader' }, name)));
     this.scroller.setAttribute('aria-rowcount', String(this.events.length + 1));
-    this.count.textContent = `${countWords(this.events.length)} events`;
+    this.count.textContent = t`${this.events.length} events`;
     this.space.style.height = `${Math.min(heightMax, this.events.length * rowHeight)}px`;
     this.reveal(this.session.selected);
     this.render();
@@ -286,8 +286,9 @@ export function tableEvents(model: RunModel, filter: TableFilter): Int32Array {
 export function tableColumns(kind: number): readonly string[] {
   const schema = kindSchemas[kind];
   const args = schema === undefined ? [] : (schema.args as readonly string[]);
-  if (args.length === 0 || args.includes('text')) return ['event', 'time', 'lane', 'kind', 'what happened'];
-  return ['event', 'time', 'lane', ...args.map(plainName)];
+  if (args.length === 0 || args.includes('text'))
+    return [t`event`, t`time`, t`lane`, t`kind`, t`what happened`];
+  return [t`event`, t`time`, t`lane`, ...args.map(plainName)];
 }
 
 export function tableCells(model: RunModel, event: number, kind: number): readonly string[] {
@@ -299,6 +300,6 @@ export function tableCells(model: RunModel, event: number, kind: number): readon
     laneName(model, trace.lanes[event] as number),
   ];
   if (tableColumns(kind).at(-1) === 'what happened')
-    return [...head, plainName(kindSchemas[own]?.name ?? 'event'), eventSentence(model, event)];
+    return [...head, translated(plainName(kindSchemas[own]?.name ?? 'event')), eventSentence(model, event)];
   return [...head, ...argumentRows(model, event).map(([, value]) => value)];
 }

@@ -7,7 +7,7 @@ import type { Session } from '../drawing/session.ts';
 import type { Timeline } from '../drawing/timeline.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { simulatorId } from '../model/run_source.ts';
-import { reasonOf } from '../model/text.ts';
+import { reasonOf, t } from '../model/text.ts';
 import { turn } from '../model/load_protocol.ts';
 import { type Picture, pngOf, viewSvg } from './svg_picture.ts';
 
@@ -29,12 +29,12 @@ export class ExportDialog {
   constructor(session: Session, timeline: Timeline) {
     this.session = session;
     this.timeline = timeline;
-    const close = h('button', { type: 'button', class: 'close', 'aria-label': 'Close' }, '\u00d7');
+    const close = h('button', { type: 'button', class: 'close', 'aria-label': t`Close` }, '\u00d7');
     close.addEventListener('click', () => this.element.close());
     this.element = h(
       'dialog',
       { class: 'help export', 'aria-labelledby': 'export-title' },
-      h('div', { class: 'head-line' }, h('h2', { id: 'export-title' }, 'Save'), close),
+      h('div', { class: 'head-line' }, h('h2', { id: 'export-title' }, t`Save`), close),
       h('ul', { class: 'exports' }, ...this.choices().map((choice) => this.item(choice))),
       this.status,
     );
@@ -49,7 +49,7 @@ export class ExportDialog {
       element.close();
       return;
     }
-    status.textContent = session.live ? 'A live run can be saved as a whole when it has ended.' : '';
+    status.textContent = session.live ? t`A live run can be saved as a whole when it has ended.` : '';
     for (const button of element.querySelectorAll<HTMLButtonElement>('button[data-whole]'))
       button.disabled = session.live;
     element.showModal();
@@ -57,7 +57,7 @@ export class ExportDialog {
 
   private picture(): Picture {
     const { frame } = this.timeline;
-    if (frame === null) throw new Error('nothing is drawn yet');
+    if (frame === null) throw new Error(t`nothing is drawn yet`);
     return viewSvg(this.session, frame);
   }
 
@@ -65,43 +65,43 @@ export class ExportDialog {
     const { model } = this.session;
     return [
       {
-        name: 'Picture, SVG',
-        words: 'what the timeline shows, all lanes, as vectors',
+        name: t`Picture, SVG`,
+        words: t`what the timeline shows, all lanes, as vectors`,
         ending: '.svg',
         whole: false,
         make: () => Promise.resolve(new Blob([this.picture().text], { type: 'image/svg+xml' })),
       },
       {
-        name: 'Picture, PNG',
-        words: 'the same in pixels, twice as fine as on the screen',
+        name: t`Picture, PNG`,
+        words: t`the same in pixels, twice as fine as on the screen`,
         ending: '.png',
         whole: false,
         make: () => pngOf(this.picture()),
       },
       {
-        name: 'Trace',
-        words: 'for this page and the command line',
+        name: t`Trace`,
+        words: t`for this page and the command line`,
         ending: '.detcd',
         whole: true,
         make: () => traceBlob(model),
       },
       {
-        name: 'JSON lines',
-        words: 'every event with its arguments by name; can be opened here again',
+        name: t`JSON lines`,
+        words: t`every event with its arguments by name; can be opened here again`,
         ending: '.jsonl.gz',
         whole: true,
         make: () => jsonLinesBlob(model),
       },
       {
-        name: 'Chrome trace',
-        words: 'for Perfetto (ui.perfetto.dev) and chrome://tracing',
+        name: t`Chrome trace`,
+        words: t`for Perfetto (ui.perfetto.dev) and chrome://tracing`,
         ending: '.json',
         whole: true,
         make: () => chromeBlob(model),
       },
       {
-        name: 'Page',
-        words: 'one HTML file with this run, to send and to open without a network',
+        name: t`Page`,
+        words: t`one HTML file with this run, to send and to open without a network`,
         ending: '.html',
         whole: true,
         make: async () => standalonePage(await traceBlob(model)),
@@ -120,14 +120,14 @@ export class ExportDialog {
   private async save({ name, ending, make }: Choice): Promise<void> {
     const { status, session } = this;
     const file = fileName(session.model, ending);
-    status.textContent = `writing ${file}`;
+    status.textContent = t`writing ${file}`;
     try {
       const blob = await make();
       download(file, blob);
       status.textContent = `${file}: ${sizeText(blob.size)}`;
     } catch (error) {
       const reason = reasonOf(error);
-      status.textContent = `${name} was not saved: ${reason}`;
+      status.textContent = t`${name} was not saved: ${reason}`;
     }
   }
 }
@@ -205,7 +205,7 @@ export async function pageWithSimulator(): Promise<Blob> {
     fetchedTemplate(),
     fetch(Object.values(simulators)[0] ?? ''),
   ]);
-  if (!code.ok) throw new Error(`expected the simulator beside the page, found HTTP status ${code.status}`);
+  if (!code.ok) throw new Error(t`expected the simulator beside the page, found HTTP status ${code.status}`);
   // `detcd view FILE` puts a person's own scenario before the simulator, as a file that would not be there.
   const alone = new Blob([(await code.text()).replace(/^import '[^']*';/, '')]);
   const next = `</script><script type="application/octet-stream" id="${simulatorId}">`;
@@ -221,7 +221,9 @@ interface Template {
 async function fetchedTemplate(): Promise<Template> {
   const response = await fetch(new URL('standalone.html', location.href)).catch(() => null);
   if (response === null || !response.ok)
-    throw new Error('expected the page\u2019s own standalone.html beside it, which `npm run build` writes');
+    throw new Error(
+      t`expected the page\u2019s own standalone.html beside it, which \`npm run build\` writes`,
+    );
   return split(await response.text());
 }
 
@@ -243,7 +245,7 @@ function split(html: string): Template {
   const at = html.lastIndexOf(opening);
   const start = at + opening.length;
   const end = html.indexOf('</script>', start);
-  if (at < 0 || end < 0) throw new Error('expected a place for the trace in the page, found none');
+  if (at < 0 || end < 0) throw new Error(t`expected a place for the trace in the page, found none`);
   return { before: html.slice(0, start), after: html.slice(end) };
 }
 

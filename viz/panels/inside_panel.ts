@@ -6,6 +6,7 @@ import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import { workerClass } from '../model/run_source.ts';
+import { t } from '../model/text.ts';
 import type { LookPanel } from './look_panel.ts';
 
 export class InsidePanel {
@@ -21,7 +22,7 @@ export class InsidePanel {
   update(reveal = false): HTMLElement {
     const { session, element } = this;
     const why = whyNoLook(session.model.info);
-    const head = h('h3', {}, 'Inside a member ', h('kbd', {}, 'I'));
+    const head = h('h3', {}, t`Inside a member `, h('kbd', {}, 'I'));
     if (why !== null) replaceChildren(element, head, h('p', { class: 'quiet' }, why));
     else if (!session.insideShown) replaceChildren(element, head, this.opener());
     else if (this.look !== null) replaceChildren(element, head, ...this.look.update(reveal));
@@ -51,7 +52,7 @@ export class InsidePanel {
           this.element.querySelector<HTMLElement>('.choices button')?.focus();
         },
       },
-      'Run it again up to here and look at keys, watchers, leases',
+      t`Run it again up to here and look at keys, watchers, leases`,
     );
   }
 
@@ -64,13 +65,13 @@ export class InsidePanel {
 /** Why a run can't be run again here, in a sentence; null if it can. */
 function whyNoLook({ options, messageTypes }: RunInfo): string | null {
   if (messageTypes !== undefined)
-    return 'These machines run another program than etcd: their lanes have all that it shows.';
+    return t`These machines run another program than etcd: their lanes have all that it shows.`;
   const { imported, source } = options;
   if (imported !== undefined && imported.length > 0)
-    return 'This run was recorded on directories from outside, which the trace does not hold.';
+    return t`This run was recorded on directories from outside, which the trace does not hold.`;
   if (source !== undefined)
-    return `This run\u2019s scenario is in a file of its own, ${source.file}, which this page does not have.`;
+    return t`This run\u2019s scenario is in a file of its own, ${source.file}, which this page does not have.`;
   if (workerClass() === undefined)
-    return 'This page is a single file without the simulator. Open the trace in the page that `detcd view` serves.';
+    return t`This page is a single file without the simulator. Open the trace in the page that \`detcd view\` serves.`;
   return null;
 }

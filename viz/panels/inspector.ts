@@ -7,7 +7,7 @@ import { knobText, momentText } from '../../sim/trace/moment_text.ts';
 import type { CheckResult, DamagedMember, RunInfo } from '../../sim/trace/run_info.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
-import { countWords, plainName } from '../model/text.ts';
+import { countWords, later, plainName, t, translated } from '../model/text.ts';
 import { eventPanel } from './event_panel.ts';
 import { InsidePanel } from './inside_panel.ts';
 import { facts, jump, section } from './parts.ts';
@@ -22,7 +22,7 @@ export class Inspector {
   private returnTo: Element | null = null;
 
   /** `name` tells it from another one on the page. */
-  constructor(session: Session, go: (event: number) => void, name = 'Inspector') {
+  constructor(session: Session, go: (event: number) => void, name = t`Inspector`) {
     this.session = session;
     this.go = go;
     this.inside = new InsidePanel(session);
@@ -101,7 +101,7 @@ function runPanel(session: Session, go: (event: number) => void): HTMLElement[] 
       'li',
       { class: reached ? 'goal reached' : 'goal' },
       h('span', { class: 'mark', 'aria-hidden': 'true' }, reached ? '\u2713' : '\u25cb'),
-      h('span', {}, goal, h('span', { class: 'quiet' }, reached ? '' : ' (not in this run)')),
+      h('span', {}, goal, h('span', { class: 'quiet' }, reached ? '' : t` (not in this run)`)),
     ),
   );
   const { trace } = session.model;
@@ -109,41 +109,41 @@ function runPanel(session: Session, go: (event: number) => void): HTMLElement[] 
   const story = flags.filter(({ kind, event }) => kind !== 'note' || done(event)).slice(0, 60);
   return [
     section(
-      'Promises',
+      t`Promises`,
       checks.length > 0
         ? h('ul', { class: 'checks' }, ...checks)
-        : h('p', {}, session.live ? 'They are checked when the run is finished.' : 'None were checked.'),
+        : h('p', {}, session.live ? t`They are checked when the run is finished.` : t`None were checked.`),
     ),
     section(
-      'Run',
+      t`Run`,
       facts([
         [
-          'operations',
-          `${countWords(summary.operations.ok)} ok, ${countWords(summary.operations.fail)} failed, ${countWords(summary.operations.unknown)} unknown`,
+          t`operations`,
+          t`${countWords(summary.operations.ok)} ok, ${countWords(summary.operations.fail)} failed, ${countWords(summary.operations.unknown)} unknown`,
         ],
         [
-          'messages',
-          `${countWords(summary.messages.sent)} sent, ${countWords(summary.messages.dropped)} lost`,
+          t`messages`,
+          t`${countWords(summary.messages.sent)} sent, ${countWords(summary.messages.dropped)} lost`,
         ],
-        ['elections', countWords(summary.elections)],
-        ['crashes', countWords(summary.crashes)],
-        ['revision', countWords(summary.revision)],
-        ['events', countWords(session.model.trace.length)],
-        ['bugs on', info.options.bugs.length > 0 ? info.options.bugs.join(', ') : 'none'],
-        ['own bounds', knobText(info.options.knobs) || 'none'],
-        ['digest', h('code', {}, info.digest)],
-        ['build', h('code', {}, info.build)],
+        [t`elections`, countWords(summary.elections)],
+        [t`crashes`, countWords(summary.crashes)],
+        [t`revision`, countWords(summary.revision)],
+        [t`events`, countWords(session.model.trace.length)],
+        [t`bugs on`, info.options.bugs.length > 0 ? info.options.bugs.join(', ') : t`none`],
+        [t`own bounds`, knobText(info.options.knobs) || t`none`],
+        [t`digest`, h('code', {}, info.digest)],
+        [t`build`, h('code', {}, info.build)],
       ]),
     ),
     ...damageSections(info),
-    ...(goals.length > 0 ? [section('Goals of the scenario', h('ul', { class: 'goals' }, ...goals))] : []),
+    ...(goals.length > 0 ? [section(t`Goals of the scenario`, h('ul', { class: 'goals' }, ...goals))] : []),
     section(
-      'What was done',
+      t`What was done`,
       ...story.map((flag) =>
-        jump(flag.words, momentText(Math.round(flag.atNs / 1e6) * 1e6), () => go(flag.event)),
+        jump(translated(flag.words), momentText(Math.round(flag.atNs / 1e6) * 1e6), () => go(flag.event)),
       ),
       story.length === 0
-        ? h('p', { class: 'quiet' }, session.live ? 'Nothing yet.' : 'Nothing: all went well by itself.')
+        ? h('p', { class: 'quiet' }, session.live ? t`Nothing yet.` : t`Nothing: all went well by itself.`)
         : null,
     ),
   ];
@@ -159,18 +159,18 @@ function checkItem(check: CheckResult): HTMLElement {
     h(
       'div',
       {},
-      h('strong', {}, check.name),
-      h('span', { class: 'status' }, check.status),
-      h('p', {}, check.guarantee),
-      h('p', { class: 'quiet' }, check.detail),
+      h('strong', {}, translated(check.name)),
+      h('span', { class: 'status' }, translated(check.status)),
+      h('p', {}, translated(check.guarantee)),
+      h('p', { class: 'quiet' }, translated(check.detail)),
     ),
   );
 }
 
 const copyWords: Readonly<Record<DamagedMember['copy'], string>> = {
-  repaired: 'whole again',
-  damaged: 'damaged, and the member notices',
-  forgetful: 'may lack what it acknowledged',
+  repaired: later('whole again'),
+  damaged: later('damaged, and the member notices'),
+  forgetful: later('may lack what it acknowledged'),
 };
 
 /** What disk faults did to the members' copies, and what broke that nobody promised on such disks. */
@@ -180,26 +180,31 @@ function damageSections({ verdict, options }: RunInfo): HTMLElement[] {
   if (damage !== undefined) {
     const lost =
       damage.safetyLostNs < 0
-        ? 'never more than a minority of the copies was bad'
-        : `from ${momentText(damage.safetyLostNs)} on so many copies may have forgotten that Raft promises nothing`;
+        ? t`never more than a minority of the copies was bad`
+        : t`from ${momentText(damage.safetyLostNs)} on so many copies may have forgotten that Raft promises nothing`;
     sections.push(
       section(
-        'Disks',
+        t`Disks`,
         h('p', {}, lost),
         facts(
           damage.members.map(({ member, faults, copy }) => [
             `n${member}`,
-            `${faults.map(plainName).join(', ')}: ${copyWords[copy]}`,
+            `${faults.map(plainName).join(', ')}: ${translated(copyWords[copy])}`,
           ]),
         ),
         damage.availabilityLost
-          ? h('p', { class: 'quiet' }, 'At some time too few members could go on to make a quorum.')
+          ? h('p', { class: 'quiet' }, t`At some time too few members could go on to make a quorum.`)
           : null,
-        damage.expected.length === 0 ? null : h('h4', {}, 'broke, and was not promised'),
+        damage.expected.length === 0 ? null : h('h4', {}, t`broke, and was not promised`),
         ...damage.expected
           .slice(0, 12)
           .map(({ atNs, sentence }) =>
-            h('p', { class: 'expected' }, h('span', { class: 'quiet' }, `${momentText(atNs)} `), sentence),
+            h(
+              'p',
+              { class: 'expected' },
+              h('span', { class: 'quiet' }, `${momentText(atNs)} `),
+              translated(sentence),
+            ),
           ),
       ),
     );
@@ -207,11 +212,11 @@ function damageSections({ verdict, options }: RunInfo): HTMLElement[] {
   if (options.imported !== undefined && options.imported.length > 0) {
     sections.push(
       section(
-        'Started on imported directories',
+        t`Started on imported directories`,
         facts(
           options.imported.map(({ member, cluster, files, bytes, crc32c }) => [
-            `member ${member}`,
-            `cluster ${cluster}, ${files} files, ${bytes.toLocaleString('en-US')} bytes, crc ${crc32c}`,
+            t`member ${member}`,
+            t`cluster ${cluster}, ${files} files, ${bytes.toLocaleString('en-US')} bytes, crc ${crc32c}`,
           ]),
         ),
       ),
@@ -229,7 +234,7 @@ export function splitter(): HTMLElement {
     role: 'separator',
     tabindex: 0,
     'aria-orientation': 'vertical',
-    'aria-label': 'Width of the inspector',
+    'aria-label': t`Width of the inspector`,
     'aria-valuemin': width.min,
     'aria-valuemax': width.max,
   });

@@ -3,11 +3,12 @@ import { Kind } from '../../sim/trace/kinds.ts';
 import { h } from '../drawing/dom.ts';
 import { lowerLaneNames, type LowerLanes, lowerLanes } from '../drawing/rows.ts';
 import type { Session } from '../drawing/session.ts';
+import { later, t, translated } from '../model/text.ts';
 
 const words: Readonly<Record<LowerLanes, string>> = {
-  clients: 'by client',
-  keys: 'by key',
-  watches: 'watches',
+  clients: later('by client'),
+  keys: later('by key'),
+  watches: later('watches'),
 };
 
 /** What a run has to show below the members; without a watch there are no watches. */
@@ -24,7 +25,11 @@ export function nextLanes(session: Session): LowerLanes {
 /** Chooses what is below the members: operations by client or by key, or what watches heard. */
 export function laneChoice(session: Session): HTMLElement {
   const buttons = choicesOf(session).map((name) =>
-    h('button', { type: 'button', class: 'plain', onclick: () => session.showLanes(name) }, words[name]),
+    h(
+      'button',
+      { type: 'button', class: 'plain', onclick: () => session.showLanes(name) },
+      translated(words[name]),
+    ),
   );
   const tell = (): void => {
     choicesOf(session).forEach((name, i) => {
@@ -37,8 +42,8 @@ export function laneChoice(session: Session): HTMLElement {
   tell();
   return h(
     'div',
-    { class: 'lane-choice choices', role: 'group', 'aria-label': 'Lanes below the members (K)' },
-    h('span', { class: 'quiet' }, 'lanes'),
+    { class: 'lane-choice choices', role: 'group', 'aria-label': t`Lanes below the members (K)` },
+    h('span', { class: 'quiet' }, t`lanes`),
     ...buttons,
   );
 }
@@ -46,6 +51,6 @@ export function laneChoice(session: Session): HTMLElement {
 /** What the live region says. */
 export function laneWords({ model, lowerLanes: shown }: Session): string {
   const count = lowerLanes(model, shown).length;
-  if (shown === 'watches') return `${count} clients\u2019 watches: revision over time`;
-  return shown === 'keys' ? `Operations by key, on ${count} lanes` : `Operations by client, ${count} lanes`;
+  if (shown === 'watches') return t`${count} clients\u2019 watches: revision over time`;
+  return shown === 'keys' ? t`Operations by key, on ${count} lanes` : t`Operations by client, ${count} lanes`;
 }

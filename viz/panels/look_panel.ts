@@ -6,7 +6,7 @@ import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import { memberStateAt } from '../model/members.ts';
 import { workerClass } from '../model/run_source.ts';
-import { plainName } from '../model/text.ts';
+import { plainName, t, translated } from '../model/text.ts';
 import { prefixSum } from '../model/trace.ts';
 import type {
   GenerationLook,
@@ -55,7 +55,7 @@ export class LookPanel {
   private chooser(member: number): HTMLElement {
     return h(
       'div',
-      { class: 'choices', role: 'group', 'aria-label': 'Member' },
+      { class: 'choices', role: 'group', 'aria-label': t`Member` },
       ...this.session.model.members.map((lane, i) =>
         h(
           'button',
@@ -74,7 +74,7 @@ export class LookPanel {
       ),
       h(
         'button',
-        { type: 'button', class: 'plain', 'aria-label': 'Look inside no more', onclick: () => this.close() },
+        { type: 'button', class: 'plain', 'aria-label': t`Look inside no more`, onclick: () => this.close() },
         '\u00d7',
       ),
     );
@@ -102,7 +102,7 @@ export class LookPanel {
   private ask(member: number, reveal: boolean): void {
     const { model, selected } = this.session;
     const atNs = model.trace.timesNs[selected] as number;
-    this.status.textContent = `running the scenario again up to ${momentText(atNs)}`;
+    this.status.textContent = t`running the scenario again up to ${momentText(atNs)}`;
     this.body.classList.add('stale');
     lookSource.ask(lookRequest(model.info, member, atNs), (answer) => {
       if (this.session.selected !== selected) return;
@@ -114,14 +114,14 @@ export class LookPanel {
 
   private show(answer: MemberLook | string): void {
     if (typeof answer === 'string') {
-      this.status.textContent = `It can\u2019t be run again here: ${answer}`;
+      this.status.textContent = t`It can\u2019t be run again here: ${answer}`;
       replaceChildren(this.body);
       return;
     }
     const { trace, info } = this.session.model;
     const same = answer.events <= trace.length && prefixSum(trace, answer.events) === answer.sum;
     if (!same) {
-      this.status.textContent = `This build does not repeat the recorded run (it was recorded by build ${info.build}), so its state is not known.`;
+      this.status.textContent = t`This build does not repeat the recorded run (it was recorded by build ${info.build}), so its state is not known.`;
       replaceChildren(this.body);
       return;
     }
@@ -141,10 +141,15 @@ export class LookPanel {
 
 function placeWords({ askedNs, atNs, member, process }: MemberLook): string {
   const name = `n${member}`;
-  const state = { up: 'runs', paused: 'is paused', starting: 'is starting', down: 'is down' }[process];
-  const place = `${name} ${state}, with all events of ${momentText(atNs)}`;
+  const state = {
+    up: t`${name} runs`,
+    paused: t`${name} is paused`,
+    starting: t`${name} is starting`,
+    down: t`${name} is down`,
+  }[process];
+  const place = t`${state}, with all events of ${momentText(atNs)}`;
   if (atNs >= askedNs) return place;
-  return `${place}: the load ended there; after that the world is healed and read, which is not run again`;
+  return t`${place}: the load ended there; after that the world is healed and read, which is not run again`;
 }
 
 interface Question {
@@ -175,7 +180,7 @@ class LookSource {
   private send(question: Question): void {
     const worker = this.worker ?? this.start();
     if (worker === null) {
-      question.answer('the worker that runs scenarios could not be started');
+      question.answer(t`the worker that runs scenarios could not be started`);
       return;
     }
     this.asked = question;
@@ -191,7 +196,7 @@ class LookSource {
       else if (data.type === 'error') this.heard(data.text);
     });
     worker.addEventListener('error', (event) => {
-      this.heard(event.message || 'the worker that runs scenarios could not be started');
+      this.heard(event.message || t`the worker that runs scenarios could not be started`);
     });
     this.worker = worker;
     return worker;
@@ -236,15 +241,15 @@ function lookSections(look: MemberLook, info: RunInfo): readonly LookSection[] {
   const { raft, store, watches, leases } = look;
   const sections: LookSection[] = [];
   if (raft !== null) sections.push({ title: 'Raft', body: raftBody(raft, info) });
-  if (store !== null) sections.push({ title: `Keys (${count(store.keyCount)})`, body: keysBody(store) });
-  if (watches !== null) sections.push({ title: 'Watchers', body: watchesBody(watches) });
+  if (store !== null) sections.push({ title: t`Keys (${count(store.keyCount)})`, body: keysBody(store) });
+  if (watches !== null) sections.push({ title: t`Watchers`, body: watchesBody(watches) });
   if (leases !== null)
-    sections.push({ title: `Leases (${count(leases.list.length)})`, body: leasesBody(leases) });
+    sections.push({ title: t`Leases (${count(leases.list.length)})`, body: leasesBody(leases) });
   return sections;
 }
 
 const count = (value: number): string => value.toLocaleString('en-US');
-const memberName = (member: number): string => (member === 0 ? 'none' : `n${member}`);
+const memberName = (member: number): string => (member === 0 ? t`none` : `n${member}`);
 const quiet = (words: string): HTMLElement => h('p', { class: 'quiet' }, words);
 
 /** Rows of texts under headings, in a box that scrolls by itself where it is too wide. */
@@ -265,56 +270,56 @@ function raftBody(raft: RaftLook, { options }: RunInfo): Child[] {
   const names = (members: readonly number[]): string => members.map(memberName).join(' ');
   const body: Child[] = [
     facts([
-      ['role', plainName(raft.role)],
-      ['term', String(raft.term)],
-      ['voted for', memberName(raft.vote)],
-      ['leader', raft.leader === 0 ? 'unknown' : memberName(raft.leader)],
-      ['commit, applied', `${raft.commit}, ${raft.applied} of ${raft.last}`],
+      [t`role`, translated(plainName(raft.role))],
+      [t`term`, String(raft.term)],
+      [t`voted for`, memberName(raft.vote)],
+      [t`leader`, raft.leader === 0 ? t`unknown` : memberName(raft.leader)],
+      [t`commit, applied`, t`${raft.commit}, ${raft.applied} of ${raft.last}`],
       [
-        'voters',
-        names(raft.voters) + (raft.outgoing.length > 0 ? ` and ${names(raft.outgoing)}, joint` : ''),
+        t`voters`,
+        names(raft.voters) + (raft.outgoing.length > 0 ? t` and ${names(raft.outgoing)}, joint` : ''),
       ],
-      ...(raft.learners.length > 0 ? ([['learners', names(raft.learners)]] as const) : []),
-      ...(raft.transferee > 0 ? ([['hands over to', memberName(raft.transferee)]] as const) : []),
+      ...(raft.learners.length > 0 ? ([[t`learners`, names(raft.learners)]] as const) : []),
+      ...(raft.transferee > 0 ? ([[t`hands over to`, memberName(raft.transferee)]] as const) : []),
     ]),
   ];
   if (raft.progress.length === 0) return body;
   const rows = raft.progress.map((one) => [
-    memberName(one.member) + (one.learner ? ' (learner)' : ''),
-    one.state + (one.paused ? ', paused' : ''),
+    memberName(one.member) + (one.learner ? t` (learner)` : ''),
+    one.state + (one.paused ? t`, paused` : ''),
     String(one.match),
     String(one.next),
     String(one.inflight),
-    one.recentActive ? 'yes' : 'no',
+    one.recentActive ? t`yes` : t`no`,
   ]);
   body.push(
-    h('h4', {}, `What the leader knows of ${options.members === 1 ? 'itself' : 'each member'}`),
-    table(['member', 'state', 'match', 'next', 'in flight', 'heard'], rows),
+    h('h4', {}, t`What the leader knows of ${options.members === 1 ? t`itself` : t`each member`}`),
+    table([t`member`, t`state`, t`match`, t`next`, t`in flight`, t`heard`], rows),
   );
   return body;
 }
 
 function watchesBody({ synced, unsynced, victims, streams }: WatchesLook): Child[] {
-  if (synced.length + unsynced.length + victims.length === 0) return [quiet('no watchers here')];
+  if (synced.length + unsynced.length + victims.length === 0) return [quiet(t`no watchers here`)];
   const group = (title: string, meaning: string, watchers: readonly WatcherLook[]): Child[] => [
     h('h4', {}, `${title} (${watchers.length}): ${meaning}`),
     watchers.length === 0 ? null : watcherTable(watchers, streams),
   ];
   return [
-    ...group('synced', 'get each change as it happens', synced),
-    ...group('unsynced', 'read old revisions first', unsynced),
-    ...group('victims', 'their stream had no room; their events wait', victims),
+    ...group(t`synced`, t`get each change as it happens`, synced),
+    ...group(t`unsynced`, t`read old revisions first`, unsynced),
+    ...group(t`victims`, t`their stream had no room; their events wait`, victims),
   ];
 }
 
 function watcherTable(watchers: readonly WatcherLook[], streams: WatchesLook['streams']): HTMLElement {
   return table(
-    ['stream', 'id', 'range', 'from', 'next', 'waiting'],
+    [t`stream`, t`id`, t`range`, t`from`, t`next`, t`waiting`],
     watchers.map(({ stream, id, range, start, next }) => [
       String(stream),
       String(id),
       range,
-      start === 0 ? 'now' : String(start),
+      start === 0 ? t`now` : String(start),
       String(next),
       String(streams[stream - 1]?.answers ?? 0),
     ]),
@@ -322,19 +327,19 @@ function watcherTable(watchers: readonly WatcherLook[], streams: WatchesLook['st
 }
 
 function leasesBody({ primary, list }: LeasesLook): Child[] {
-  if (list.length === 0) return [quiet('no leases')];
+  if (list.length === 0) return [quiet(t`no leases`)];
   return [
     quiet(
       primary
-        ? 'Their time runs here: this member leads.'
-        : 'Only the leader measures their time; what is left is not known here.',
+        ? t`Their time runs here: this member leads.`
+        : t`Only the leader measures their time; what is left is not known here.`,
     ),
     table(
-      ['lease', 'granted', 'left', 'keys'],
+      [t`lease`, t`granted`, t`left`, t`keys`],
       list.map(({ id, grantedSeconds, leftMs, keys }) => [
         id,
         `${grantedSeconds} s`,
-        leftMs === null ? '\u2013' : leftMs <= 0 ? 'expired' : durationText(leftMs * 1e6),
+        leftMs === null ? '\u2013' : leftMs <= 0 ? t`expired` : durationText(leftMs * 1e6),
         keys.join(', '),
       ]),
     ),
@@ -346,21 +351,21 @@ const revisionsMax = 12;
 /** The store's keys, each with its generations and the revisions that are stored of them. */
 function keysBody(store: StoreLook): Child[] {
   const { revision, compacted, compactionDone, keyCount, keys } = store;
-  const done = compactionDone < compacted ? `; its removals are done up to ${compactionDone}` : '';
+  const done = compactionDone < compacted ? t`; its removals are done up to ${compactionDone}` : '';
   const rest = keyCount - keys.length;
   return [
     facts([
-      ['revision', String(revision)],
-      ['compacted at', compacted < 0 ? 'never' : `${compacted}${done}`],
+      [t`revision`, String(revision)],
+      [t`compacted at`, compacted < 0 ? t`never` : `${compacted}${done}`],
     ]),
     h('ul', { class: 'keys-look' }, ...keys.map(keyItem)),
-    rest > 0 ? h('p', { class: 'quiet' }, `and ${rest.toLocaleString('en-US')} more keys`) : null,
+    rest > 0 ? h('p', { class: 'quiet' }, t`and ${rest.toLocaleString('en-US')} more keys`) : null,
   ];
 }
 
 function keyItem({ key, now, generations }: KeyLook): HTMLElement {
-  const lease = now === undefined || now.lease === '' ? '' : `, lease ${now.lease}`;
-  const words = now === undefined ? 'deleted' : `version ${now.version}, created at ${now.created}${lease}`;
+  const lease = now === undefined || now.lease === '' ? '' : t`, lease ${now.lease}`;
+  const words = now === undefined ? t`deleted` : t`version ${now.version}, created at ${now.created}${lease}`;
   return h(
     'li',
     {},
@@ -378,14 +383,14 @@ function generation({ revisions, ended }: GenerationLook): HTMLElement {
     const tombstone = ended && i === shown.length - 1;
     return h(
       'span',
-      { class: tombstone ? 'revision tombstone' : 'revision', title: tombstone ? 'tombstone' : 'put' },
+      { class: tombstone ? 'revision tombstone' : 'revision', title: tombstone ? t`tombstone` : t`put` },
       tombstone ? `\u2020${revision}` : revision,
     );
   });
   return h(
     'span',
     { class: 'generation' },
-    more > 0 ? h('span', { class: 'quiet' }, `${more} before`) : null,
+    more > 0 ? h('span', { class: 'quiet' }, t`${more} before`) : null,
     ...cells,
   );
 }

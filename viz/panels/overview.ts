@@ -6,6 +6,7 @@ import type { Session } from '../drawing/session.ts';
 import { alpha, type Palette, palettes, termColor, type Theme } from '../drawing/theme.ts';
 import { Role } from '../model/members.ts';
 import type { RareSort } from '../model/rare.ts';
+import { t } from '../model/text.ts';
 import { addCounts, visitColumns } from '../model/trace.ts';
 import { turn } from '../model/load_protocol.ts';
 
@@ -40,7 +41,7 @@ export class Overview {
     this.brushGroup = select(root.firstChild as SVGGElement);
     const strip = h('div', { class: 'overview-strip' }, this.canvas);
     strip.append(root);
-    const label = h('div', { class: 'overview-label' }, h('span', {}, 'whole run'));
+    const label = h('div', { class: 'overview-label' }, h('span', {}, t`whole run`));
     this.element = h('div', { class: 'overview' }, label, strip);
     this.brush = brushX<unknown>().on('brush end', (event: D3BrushEvent<unknown>) => this.brushed(event));
     session.onChange((change) => {

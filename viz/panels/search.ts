@@ -8,7 +8,7 @@ import type { Session } from '../drawing/session.ts';
 import { groupNames, typeOf } from '../model/messages.ts';
 import { keyIn } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { countWords, plainName } from '../model/text.ts';
+import { countWords, plainName, t } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 
 const waitMs = 90;
@@ -19,8 +19,8 @@ export class SearchBar {
   private readonly input = h('input', {
     type: 'search',
     class: 'search-input',
-    placeholder: 'search  /',
-    'aria-label': `Search events: words, or ${queryFields.join(':, ')}:, t:1s..2s`,
+    placeholder: t`search  /`,
+    'aria-label': t`Search events: words, or ${queryFields.join(':, ')}:, t:1s..2s`,
     autocomplete: 'off',
     spellcheck: 'false',
   });
@@ -40,8 +40,8 @@ export class SearchBar {
       { class: 'search', role: 'search' },
       this.input,
       this.count,
-      button('\u2039', 'Hit before (Shift N)', () => this.step(-1)),
-      button('\u203a', 'Next hit (N)', () => this.step(1)),
+      button('\u2039', t`Hit before (Shift N)`, () => this.step(-1)),
+      button('\u203a', t`Next hit (N)`, () => this.step(1)),
     );
     this.input.addEventListener('input', () => {
       clearTimeout(this.timer);
@@ -95,7 +95,7 @@ export class SearchBar {
     const { hits, selected } = this.session;
     const at = hits.indexOf(selected);
     const all = countWords(hits.length);
-    const words = at >= 0 ? `${countWords(at + 1)} of ${all}` : all;
+    const words = at >= 0 ? t`${countWords(at + 1)} of ${all}` : all;
     this.count.textContent = this.mistake || (this.input.value.trim() === '' ? '' : words);
     this.input.setAttribute('aria-invalid', String(this.mistake !== ''));
   }
@@ -128,7 +128,7 @@ export function parseQuery(text: string): Query {
     if (name === 't') {
       const range = timeRange(value);
       if (range === null)
-        mistake = `t: expected a time such as 2s or a range such as 100ms..2s, got "${value}"`;
+        mistake = t`t: expected a time such as 2s or a range such as 100ms..2s, got "${value}"`;
       else [fromNs, toNs] = range;
     } else if (field !== undefined) fields.set(field, value.split(',').filter(Boolean));
     else words.push(part);

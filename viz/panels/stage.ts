@@ -4,7 +4,7 @@
  *     heartbeats ......  a crash   silence ......  votes, there and back   heartbeats ......
  *     half real time     rests     half real time  a second for each way   half real time
  *
- * A live run goes on only as far as the stage needs it. In a lesson the film stops where the question is asked. A link may name the moment at which
+ * A live run goes on only as far as the stage needs it. In a lesson the film stops where the question is asked, and may show two runs side by side. A link may name the moment at which
  * it rests (`t`, in ns), and ask for nothing but the stage (`embed`).
  */
 import { Kind, roleNames } from '../../sim/trace/kinds.ts';
@@ -17,7 +17,7 @@ import { eventSentence } from '../model/event_words.ts';
 import { Group, messagesTouching, visibleEndNs } from '../model/messages.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { linkWords } from '../model/run_source.ts';
-import { reasonOf } from '../model/text.ts';
+import { later, reasonOf, t, translated } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 import '../style/lesson.css';
 
@@ -65,14 +65,16 @@ export function newsAt(model: RunModel, atNs: number, plain: Plain | null): stri
       const news = plainNews(model, event, plain);
       if (news !== '') return news;
     }
-    return 'The machines start';
+    return t`The machines start`;
   }
   const flag = model.flags.findLast((each) => each.atNs <= atNs);
   const { campaign, leader } = model.rare.get(-1) ?? {};
   const event = Math.max(
     ...[campaign, leader].map((index) => index?.refs[lowerBound(index.timesNs, atNs + 1) - 1] ?? -1),
   );
-  return event > (flag?.event ?? -1) ? eventSentence(model, event) : (flag?.words ?? 'The machines start.');
+  return event > (flag?.event ?? -1)
+    ? eventSentence(model, event)
+    : translated(flag?.words ?? later('The machines start.'));
 }
 
 /** An event in the words of a beginner; '' for one that is no news. */
@@ -80,32 +82,52 @@ function plainNews({ trace, info, operations }: RunModel, event: number, plain: 
   const name = info.lanes[trace.lanes[event] as number]?.name ?? '';
   switch (trace.kinds[event]) {
     case Kind.crash:
-      return `${name} dies`;
+      return t`${name} dies`;
     case Kind.boot:
-      return trace.arg(event, 0) > 1 ? `${name} starts again` : '';
+      return trace.arg(event, 0) > 1 ? t`${name} starts again` : '';
     case Kind.pause:
-      return `${name} is paused`;
+      return t`${name} is paused`;
     case Kind.resume:
-      return `${name} goes on`;
+      return t`${name} goes on`;
     case Kind.intervene:
-      if (trace.text(event, 0).includes('"heal"')) return 'The network is whole again';
-      return trace.text(event, 0).includes('"cut"') ? 'The network breaks' : '';
+      if (trace.text(event, 0).includes('"heal"')) return t`The network is whole again`;
+      return trace.text(event, 0).includes('"cut"') ? t`The network breaks` : '';
     case Kind.role: {
       const role = plain === 'copies' ? '' : roleNames[trace.arg(event, 0)];
-      return role === 'leader' || role === 'candidate' ? `${name} becomes ${role}` : '';
+      return role === 'leader' || role === 'candidate' ? t`${name} becomes ${translated(role)}` : '';
     }
     case Kind.invoke:
     case Kind.return: {
       const operation = operations.byId(trace.arg(event, 0));
       if (operation === undefined) return '';
       return event === operation.invokeEvent
-        ? `${name} asks: ${plainCall(operation)}`
-        : `${name} hears: ${plainAnswer(operation)}`;
+        ? t`${name} asks: ${translated(plainCall(operation))}`
+        : t`${name} hears: ${translated(plainAnswer(operation))}`;
     }
     default:
       return '';
   }
 }
+
+/** What a lesson puts on the stage. */
+export interface Cast {
+  readonly plain: Plain | null;
+  /** A second run beside the first, and what the two are called. */
+  readonly pair: { readonly second: Session; readonly names: readonly string[] } | null;
+}
+
+/** Beyond the first lessons a step may span seconds and hundreds of messages. Its film is hurried so that it takes no longer than this. */
+const stepMsMax = 7000;
+
+/** How long the film between two moments takes, in real ms; up to a few minutes. */
+function filmMs(model: RunModel, fromNs: number, toNs: number): number {
+  let ms = 0;
+  for (let atNs = fromNs; atNs < toNs && ms < 300_000; ms += 100) atNs = filmAfter(model, atNs, 100);
+  return ms;
+}
+
+/** A link that is pulled gets so much delay for each pixel, and from so many on. */
+const [pulledMs, pullMin] = [2, 10];
 
 interface StageHost {
   /** It takes their place. */
@@ -115,7 +137,7 @@ interface StageHost {
     pause(): void;
     until(holds: () => boolean, forNs: number): Promise<void>;
   } | null;
-  readonly actOn: (lane: number, atNs: number) => void;
+  readonly actOn: (lane: number, atNs: number, to?: number, delayMs?: number) => void;
   /** The address that leads to this run; null if there is none. */
   readonly address: () => Promise<URL | null>;
 }
@@ -135,8 +157,8 @@ function present(): void {
     event.stopPropagation();
     leave();
   };
-  const leaver = button('\u00d7', 'Stop presenting (Esc)', leave, 'plain leave-presenting');
-  const place = h('nav', { 'aria-label': 'Presenting' }, leaver);
+  const leaver = button('\u00d7', t`Stop presenting (Esc)`, leave, 'plain leave-presenting');
+  const place = h('nav', { 'aria-label': t`Presenting` }, leaver);
   root.classList.add('presenting');
   document.body.append(place);
   addEventListener('keydown', onKey, true);
@@ -154,7 +176,7 @@ export class Stage {
   private readonly element: HTMLElement;
   private readonly picture = svg('svg', {
     role: 'group',
-    'aria-label': 'The machines and their messages',
+    'aria-label': t`The machines and their messages`,
   }) as SVGSVGElement;
   private readonly news = h('p', { class: 'ring-news', role: 'status' });
   private readonly clock = h('b', {});
@@ -162,11 +184,11 @@ export class Stage {
     type: 'range',
     min: 0,
     step: 1,
-    'aria-label': 'Time, in milliseconds',
+    'aria-label': t`Time, in milliseconds`,
   });
   private readonly speed = h(
     'select',
-    { 'aria-label': 'Speed' },
+    { 'aria-label': t`Speed` },
     ...[0.25, 1, 4].map((value) => h('option', { value, selected: value === 1 }, `${value} \u00d7`)),
   );
   private readonly go = h('button', {
@@ -175,6 +197,10 @@ export class Stage {
     onclick: () => this.play(!this.isPlaying),
   });
   private plain: Plain | null = null;
+  private pair: Cast['pair'] = null;
+  private readonly pictures = h('div', { class: 'ring-pictures' }, h('figure', {}, this.picture));
+  private readonly otherPicture = svg('svg', { 'aria-hidden': 'true' }) as SVGSVGElement;
+  private hurry = 1;
   /** What the link asks for; the moment holds for the first look only. */
   private readonly words = linkWords(new URL(location.href));
   private atNs = 0;
@@ -187,8 +213,8 @@ export class Stage {
     this.theme = theme;
     this.host = host;
     const [back, forth] = [
-      button('\u2039', 'Event before', () => this.step(-1)),
-      button('\u203a', 'Next event', () => this.step(1)),
+      button('\u2039', t`Event before`, () => this.step(-1)),
+      button('\u203a', t`Next event`, () => this.step(1)),
     ];
     const bar = h(
       'div',
@@ -199,30 +225,42 @@ export class Stage {
       this.slider,
       this.clock,
       this.speed,
-      button('Share', 'Share this moment: link, QR code, picture, clip', () => void this.share()),
-      button('Present', 'Present: large type, full screen', present, 'plain ring-present'),
-      button('Lanes', 'Lanes again (S)', () => this.toggle(), 'plain ring-tool'),
+      button(t`Share`, t`Share this moment: link, QR code, picture, clip`, () => void this.share()),
+      button(t`Present`, t`Present: large type, full screen`, present, 'plain ring-present'),
+      button(t`Lanes`, t`Lanes again (S)`, () => this.toggle(), 'plain ring-tool'),
     );
     this.element = h(
       'section',
-      { class: 'ring-view', tabindex: -1, 'aria-label': 'The stage' },
+      { class: 'ring-view', tabindex: -1, 'aria-label': t`The stage` },
       this.news,
-      this.picture,
+      this.pictures,
       bar,
     );
     this.slider.addEventListener('input', () => this.restAt(this.slider.valueAsNumber * 1e6));
     this.picture.addEventListener('click', ({ target }) => this.actOn(target));
+    this.picture.addEventListener('pointerdown', (event) => this.pull(event));
     this.element.addEventListener('keydown', (event) => this.onKey(event));
     session.onChange((change) => change === 'selection' && this.element.isConnected && this.follow());
     theme.onChange(() => this.draw());
     new ResizeObserver(() => this.draw()).observe(this.picture);
   }
 
-  /** Takes the place of the lanes, if it has not yet. */
-  show(plain: Plain | null): void {
+  set({ plain, pair }: Cast, isWanted: boolean): void {
     this.plain = plain;
+    this.pair = pair;
+    if (pair !== null) {
+      const figure = (picture: Element, at: number) =>
+        h('figure', {}, h('figcaption', {}, pair.names[at]), picture);
+      this.pictures.replaceChildren(...[this.picture, this.otherPicture].map(figure));
+      pair.second.onChange((change) => change === 'selection' && this.element.isConnected && this.follow());
+    }
     if (this.element.isConnected) this.draw();
-    else this.toggle();
+    else if (isWanted) this.toggle();
+  }
+
+  /** Of two runs the one that a step speaks of. */
+  private get looking(): Session {
+    return this.pair !== null && this.pair.second.selected >= 0 ? this.pair.second : this.session;
   }
 
   toggle(): void {
@@ -264,7 +302,7 @@ export class Stage {
       };
       openSharing(film, this.element);
     } catch (error) {
-      this.news.textContent = `It cannot be shared: ${reasonOf(error)}`;
+      this.news.textContent = t`It cannot be shared: ${reasonOf(error)}`;
     }
   }
 
@@ -281,7 +319,7 @@ export class Stage {
   }
 
   private get endNs(): number {
-    const { model, selected, window } = this.session;
+    const [{ model, selected }, { window }] = [this.looking, this.session];
     if (!this.isInLesson) return model.durationNs;
     // What a message brings about has the time of its arrival, and is mostly what is asked.
     return (
@@ -291,11 +329,14 @@ export class Stage {
 
   /** To the selected event: in a lesson by playing what leads to it. */
   private follow(): void {
-    const { model, selected, window } = this.session;
+    const [{ model, selected }, { window }] = [this.looking, this.session];
     const isStill = matchMedia('(prefers-reduced-motion: reduce)').matches;
     if (isStill || (selected >= 0 && !this.isInLesson))
       return this.restAt(model.trace.timesNs[selected] ?? this.atNs);
     if (this.atNs < window.startNs || this.atNs > this.endNs) this.atNs = window.startNs;
+    if (this.isInLesson && this.plain === null)
+      this.hurry = Math.max(1, filmMs(model, this.atNs, this.endNs) / stepMsMax);
+    else this.hurry = 1;
     this.play(true);
   }
 
@@ -305,7 +346,7 @@ export class Stage {
   }
 
   private step(direction: 1 | -1): void {
-    const { timesNs } = this.session.model.trace;
+    const { timesNs } = this.looking.model.trace;
     this.restAt(
       timesNs[direction > 0 ? lowerBound(timesNs, this.atNs + 1) : lowerBound(timesNs, this.atNs) - 1] ??
         this.atNs,
@@ -314,7 +355,7 @@ export class Stage {
 
   private play(isPlaying: boolean): void {
     this.isPlaying = isPlaying;
-    this.go.textContent = isPlaying ? 'Pause' : 'Play';
+    this.go.textContent = isPlaying ? t`Pause` : t`Play`;
     cancelAnimationFrame(this.frame);
     if (isPlaying && this.host.live === null && this.atNs >= this.endNs)
       this.atNs = this.session.window.startNs;
@@ -326,8 +367,8 @@ export class Stage {
     if (!this.isPlaying || !this.element.isConnected) return;
     this.frame = requestAnimationFrame((nowMs) => {
       const { live } = this.host;
-      const elapsedMs = Math.max(0, Math.min(100, nowMs - lastMs)) * Number(this.speed.value);
-      this.atNs = Math.min(this.endNs, filmAfter(this.session.model, this.atNs, elapsedMs, this.plain));
+      const elapsedMs = Math.max(0, Math.min(100, nowMs - lastMs)) * Number(this.speed.value) * this.hurry;
+      this.atNs = Math.min(this.endNs, filmAfter(this.looking.model, this.atNs, elapsedMs, this.plain));
       if (live?.over !== false && this.atNs >= this.endNs) return this.play(false);
       if (live !== null && !this.isFetching && this.endNs - this.atNs < leadNs) {
         this.isFetching = true;
@@ -345,9 +386,16 @@ export class Stage {
     } = this;
     if (!picture.isConnected) return;
     const { plain } = this;
-    const isUpright = picture.clientHeight > picture.clientWidth;
-    new Ring(picture, model, atNs, { palette: palettes[this.theme.name], isUpright, plain }).draw();
-    const news = newsAt(model, atNs, plain);
+    const { pair, looking, pictures } = this;
+    // From this shape on, logs below the ring leave it larger than logs beside it.
+    const isUpright = picture.clientHeight > 0.85 * picture.clientWidth;
+    const view = { palette: palettes[this.theme.name], isUpright, plain, hasLogs: pair === null };
+    new Ring(picture, model, atNs, view).draw();
+    if (pair !== null) {
+      new Ring(this.otherPicture, pair.second.model, atNs, view).draw();
+      pictures.dataset['looking'] = looking === this.session ? 'first' : 'second';
+    }
+    const news = newsAt(looking.model, atNs, plain);
     if (this.news.textContent !== news) this.news.textContent = news;
     this.clock.textContent = momentText(Math.round(atNs / 1e6) * 1e6);
     Object.assign(this.slider, { max: Math.ceil(this.endNs / 1e6), value: Math.round(atNs / 1e6) });
@@ -356,9 +404,37 @@ export class Stage {
   /** False if that is no machine. */
   private actOn(target: EventTarget | null): boolean {
     const lane = target instanceof SVGElement ? target.dataset['lane'] : undefined;
-    if (lane !== undefined)
-      this.host.actOn(Number(lane), this.host.live === null ? Math.round(this.atNs) : this.endNs);
+    if (lane !== undefined) this.host.actOn(Number(lane), this.actsAtNs);
     return lane !== undefined;
+  }
+
+  private get actsAtNs(): number {
+    return this.host.live === null ? Math.round(this.atNs) : this.endNs;
+  }
+
+  /** A link that is pulled aside gets slower, the further the more. One that is only clicked has its menu; so it has by the keyboard, from its machine's. */
+  private pull({ target, clientX, clientY, button: pressed }: PointerEvent): void {
+    const [from, to] = (target instanceof SVGElement ? target.dataset['link'] : undefined)?.split(' ') ?? [];
+    if (to === undefined || pressed !== 0) return;
+    const pulling = new AbortController();
+    const delayMs = (now: PointerEvent): number =>
+      Math.floor(Math.hypot(now.clientX - clientX, now.clientY - clientY) / pullMin) * pullMin * pulledMs;
+    const note = h('p', { class: 'ring-pull', 'aria-hidden': 'true' });
+    const on = (
+      name: 'pointermove' | 'pointerup' | 'pointercancel',
+      then: (now: PointerEvent) => void,
+    ): void => addEventListener(name, then, { signal: pulling.signal });
+    pulling.signal.addEventListener('abort', () => note.remove());
+    on('pointermove', (now) => {
+      note.textContent = t`delay: ${delayMs(now)} ms`;
+      Object.assign(note.style, { left: `${now.clientX}px`, top: `${now.clientY}px` });
+      this.element.append(note);
+    });
+    on('pointercancel', () => pulling.abort());
+    on('pointerup', (now) => {
+      pulling.abort();
+      this.host.actOn(Number(from), this.actsAtNs, Number(to), delayMs(now));
+    });
   }
 
   private onKey(event: KeyboardEvent): void {

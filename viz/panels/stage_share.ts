@@ -11,7 +11,7 @@ import { button, download, h, replaceChildren, svg } from '../drawing/dom.ts';
 import { type Plain, Ring } from '../drawing/ring.ts';
 import { inkOn, type Palette, type Rgb, rgbOf } from '../drawing/theme.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { reasonOf } from '../model/text.ts';
+import { reasonOf, t } from '../model/text.ts';
 import { type Picture, pngOf } from './svg_picture.ts';
 
 /** What is on the stage when it is shared. */
@@ -38,11 +38,11 @@ export function openSharing(film: Film, place: HTMLElement): void {
     h(
       'div',
       { class: 'head-line' },
-      h('h2', { id: 'share-title' }, 'Share this moment'),
-      button('\u00d7', 'Close', () => dialog.close(), 'close'),
+      h('h2', { id: 'share-title' }, t`Share this moment`),
+      button('\u00d7', t`Close`, () => dialog.close(), 'close'),
     ),
     film.link === null
-      ? h('p', {}, 'This run came from a file and cannot be made again here, so no link leads to it.')
+      ? h('p', {}, t`This run came from a file and cannot be made again here, so no link leads to it.`)
       : links(film.link, status),
     ...files(film, status),
     status,
@@ -61,15 +61,15 @@ function links(link: string, status: HTMLElement): HTMLElement {
       field.select();
       try {
         await navigator.clipboard.writeText(value);
-        replaceChildren(status, h('b', {}, '\u2713 Copied'), ` the ${name.toLowerCase()}`);
+        replaceChildren(status, h('b', {}, t`\u2713 Copied`), t` the ${name.toLowerCase()}`);
       } catch {
-        status.textContent = 'The browser did not let the page copy. The text is selected: copy it yourself.';
+        status.textContent = t`The browser did not let the page copy. The text is selected: copy it yourself.`;
       }
     };
-    const copier = button('Copy', `Copy the ${name.toLowerCase()}`, () => void copy());
+    const copier = button(t`Copy`, t`Copy the ${name.toLowerCase()}`, () => void copy());
     return h('div', { class: 'share-line' }, h('label', {}, name, field), copier);
   };
-  const lines = h('div', {}, line('Link', link), line('Frame for a slide or a page', frame));
+  const lines = h('div', {}, line(t`Link`, link), line(t`Frame for a slide or a page`, frame));
   return h('div', { class: 'share-links' }, qrCode(link), lines);
 }
 
@@ -83,11 +83,11 @@ function qrCode(link: string): Element {
     const viewBox = `-4 -4 ${code.size + 8} ${code.size + 8}`;
     return svg(
       'svg',
-      { viewBox, role: 'img', 'aria-label': 'The link as a QR code' },
+      { viewBox, role: 'img', 'aria-label': t`The link as a QR code` },
       svg('path', { d: path }),
     );
   } catch {
-    return h('p', { class: 'quiet' }, 'The link is too long for a QR code.');
+    return h('p', { class: 'quiet' }, t`The link is too long for a QR code.`);
   }
 }
 
@@ -106,10 +106,10 @@ function files(film: Film, status: HTMLElement): HTMLElement[] {
         download(name, blob);
         tell(`${name}: ${Math.ceil(blob.size / 1000)} kB`);
       } catch (error) {
-        tell(`Not saved: ${reasonOf(error)}`);
+        tell(t`Not saved: ${reasonOf(error)}`);
       }
     };
-    return button(kind, `Save as ${kind}`, () => void save());
+    return button(kind, t`Save as ${kind}`, () => void save());
   };
   const toNs = Math.min(film.endNs, film.atNs + usualClipNs);
   const [from, to] = [toNs > film.atNs ? film.atNs : Math.max(0, toNs - usualClipNs), toNs].map((ns) =>
@@ -117,22 +117,22 @@ function files(film: Film, status: HTMLElement): HTMLElement[] {
   ) as [HTMLInputElement, HTMLInputElement];
   const clip = (): Promise<Blob> =>
     gifOf(film, framesOf(film, from.valueAsNumber * 1e9, to.valueAsNumber * 1e9), (done, of) => {
-      if (!status.isConnected) throw new Error('the dialog was closed');
-      tell(`Picture ${done} of ${of}`);
+      if (!status.isConnected) throw new Error(t`the dialog was closed`);
+      tell(t`Picture ${done} of ${of}`);
     });
   return [
     h(
       'div',
       { class: 'share-line' },
-      h('span', {}, 'This picture'),
+      h('span', {}, t`This picture`),
       saver('SVG', () => new Blob([pictureAt(film, film.atNs).text], { type: 'image/svg+xml' })),
       saver('PNG', () => pngOf(pictureAt(film, film.atNs))),
     ),
     h(
       'div',
       { class: 'share-line' },
-      h('label', {}, 'Clip from second', from),
-      h('label', {}, 'to second', to),
+      h('label', {}, t`Clip from second`, from),
+      h('label', {}, t`to second`, to),
       saver('GIF', clip),
     ),
   ];
@@ -178,13 +178,13 @@ function framesOf({ after, endNs }: Film, fromNs: number, untilNs: number): numb
   const toNs = Math.min(endNs, untilNs);
   if (!(fromNs >= 0 && fromNs < toNs))
     throw new Error(
-      `a clip goes from an earlier to a later second, between 0 and ${(endNs / 1e9).toFixed(3)}`,
+      t`a clip goes from an earlier to a later second, between 0 and ${(endNs / 1e9).toFixed(3)}`,
     );
   const frames: number[] = [];
   for (let atNs = fromNs; atNs < toNs; atNs = after(atNs, frameMs)) {
     if (frames.push(atNs) * frameMs > clipMsMax)
       throw new Error(
-        `in slow motion that takes more than ${clipMsMax / 1000} s: choose less, or a higher speed`,
+        t`in slow motion that takes more than ${clipMsMax / 1000} s: choose less, or a higher speed`,
       );
   }
   return [...frames, toNs];
@@ -198,7 +198,7 @@ async function gifOf(
   progress: (done: number, of: number) => void,
 ): Promise<Blob> {
   const context = h('canvas', { width, height }).getContext('2d', { willReadFrequently: true });
-  if (context === null) throw new Error('this browser does not draw on a canvas');
+  if (context === null) throw new Error(t`this browser does not draw on a canvas`);
   const colors = new Colors(film.palette);
   const bytes: number[] = [];
   const gif = new GifWriter(bytes, width, height, { loop: 0, palette: colors.table() });

@@ -6,7 +6,7 @@ import { drawFrame } from '../drawing/layers.ts';
 import type { Pen } from '../drawing/pen.ts';
 import type { Session } from '../drawing/session.ts';
 import { stateText } from '../drawing/timeline.ts';
-import { tickText } from '../model/text.ts';
+import { t, tickText } from '../model/text.ts';
 
 const gutterWidth = 124;
 const headHeight = 34;
@@ -39,7 +39,7 @@ export function viewSvg(session: Session, shown: Frame): Picture {
 
 function titleOf({ model, window }: Session, { nsPerPixel, width }: Frame): string {
   const { scenario, seed } = model.info;
-  return `${scenario}, seed ${seed}: ${durationText(nsPerPixel * width)} from ${momentText(Math.round(window.startNs))}`;
+  return t`${scenario}, seed ${seed}: ${durationText(nsPerPixel * width)} from ${momentText(Math.round(window.startNs))}`;
 }
 
 /** The title, the names of the lanes, and the axis. */
@@ -64,7 +64,7 @@ function margins(session: Session, frame: Frame, title: string): string {
   for (const row of rows.list) {
     const y = headHeight + axisHeight + row.center;
     const isMember = row.lane.kind === 'member';
-    const name = row.lane.kind === 'world' ? 'faults' : row.lane.name;
+    const name = row.lane.kind === 'world' ? t`faults` : row.lane.name;
     write(name, 12, y + 3, isMember ? 14 : 11, isMember ? 700 : 400, isMember ? palette.ink : palette.muted);
     const state = stateText(row, momentNs, session);
     if (state !== '') write(state, 12, y + 18, 11, 400, palette.muted);
@@ -90,7 +90,7 @@ export async function pngOf({ text, width, height }: Picture): Promise<Blob> {
       canvas.toBlob(resolve, 'image/png');
     });
     if (made === null)
-      throw new Error('the picture is too large for this browser; zoom in or save it as SVG');
+      throw new Error(t`the picture is too large for this browser; zoom in or save it as SVG`);
     return made;
   } finally {
     URL.revokeObjectURL(address);

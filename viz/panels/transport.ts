@@ -9,7 +9,7 @@ import { h, svg } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import type { RareSort } from '../model/rare.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { tickText } from '../model/text.ts';
+import { later, t, tickText, translated } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 
 /** With reduced motion time goes on in steps as long as these. */
@@ -53,10 +53,10 @@ export class TransportBar {
     this.go.classList.add('transport-go');
     this.element = h(
       'div',
-      { class: 'transport', role: 'group', 'aria-label': 'Play the run' },
-      button(svg('path', { d: shapes.back }), 'Event before (,)', () => this.step(-1)),
+      { class: 'transport', role: 'group', 'aria-label': t`Play the run` },
+      button(svg('path', { d: shapes.back }), t`Event before (,)`, () => this.step(-1)),
       this.go,
-      button(svg('path', { d: shapes.forth }), 'Next event (.)', () => this.step(1)),
+      button(svg('path', { d: shapes.forth }), t`Next event (.)`, () => this.step(1)),
       this.now,
       this.speedChoice(),
       this.rate,
@@ -123,17 +123,19 @@ export class TransportBar {
     this.moving = false;
     if (came === null) return this.next();
     this.stop();
-    if (came === 'end') this.actions.say('The end of the run');
+    if (came === 'end') this.actions.say(t`The end of the run`);
     else {
       this.session.turnToViolation(came.violation);
       const broken = this.session.model.info.verdict.violations[came.violation];
-      this.actions.say(`Stopped, for ${broken?.check} broke: ${inSeconds(broken?.sentence ?? '')}`);
+      this.actions.say(
+        t`Stopped, for ${translated(broken?.check ?? '')} broke: ${inSeconds(translated(broken?.sentence ?? ''))}`,
+      );
     }
   }
 
   private speedChoice(): HTMLElement {
-    const options = speeds.map(({ name, words }) => h('option', { value: name }, words));
-    const choice = h('select', { 'aria-label': 'Speed' }, ...options);
+    const options = speeds.map(({ name, words }) => h('option', { value: name }, translated(words)));
+    const choice = h('select', { 'aria-label': t`Speed` }, ...options);
     choice.value = this.playhead.speed.name;
     choice.addEventListener('change', () => {
       this.playhead.speed = speeds.find(({ name }) => name === choice.value) as Speed;
@@ -144,7 +146,7 @@ export class TransportBar {
 
   private render(): void {
     const { playheadNs, selected, window, model } = this.session;
-    const label = this.playing ? 'Pause (Space)' : 'Play (Space)';
+    const label = this.playing ? t`Pause (Space)` : t`Play (Space)`;
     if (this.go.title !== label) {
       this.go.title = label;
       this.go.setAttribute('aria-label', label);
@@ -156,7 +158,7 @@ export class TransportBar {
     // More digits than the view can show would only flicker.
     this.now.textContent =
       playheadNs < 0 ? momentText(Math.round(nowNs)) : tickText(nowNs, Math.min(1e8, windowNs / 100));
-    this.rate.textContent = `${durationText(rateNs(this.playhead.speed, windowNs))} a second`;
+    this.rate.textContent = t`${durationText(rateNs(this.playhead.speed, windowNs))} a second`;
   }
 }
 
@@ -292,10 +294,10 @@ interface Speed {
 
 /** Most are by what is shown: the nearer one looks, the slower time goes, so that a message is seen on its way. */
 export const speeds: readonly Speed[] = [
-  { name: 'slow', words: 'slow', viewSeconds: 30 },
-  { name: 'usual', words: 'usual speed', viewSeconds: 10 },
-  { name: 'fast', words: 'fast', viewSeconds: 4 },
-  { name: 'real', words: 'real time', viewSeconds: null },
+  { name: 'slow', words: later('slow'), viewSeconds: 30 },
+  { name: 'usual', words: later('usual speed'), viewSeconds: 10 },
+  { name: 'fast', words: later('fast'), viewSeconds: 4 },
+  { name: 'real', words: later('real time'), viewSeconds: null },
 ];
 
 /** Virtual nanoseconds a second. */

@@ -4,11 +4,12 @@ import type { Violation } from '../../sim/trace/run_info.ts';
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import { windowAround } from '../drawing/frame.ts';
 import type { Session } from '../drawing/session.ts';
+import { t, translated } from '../model/text.ts';
 
 /** A strip with one violation at a time: the sentence, the explanation, and the way to it. Null for a run without one. */
 export function violationPanel(session: Session): HTMLElement | null {
   if (session.model.info.verdict.violations.length === 0) return null;
-  const panel = h('section', { class: 'violation', 'aria-label': 'Violation' });
+  const panel = h('section', { class: 'violation', 'aria-label': t`Violation` });
   const render = (): void => replaceChildren(panel, ...content(session));
   session.onChange((change) => {
     if (change === 'violation') render();
@@ -26,21 +27,21 @@ function content(session: Session): Child[] {
     h(
       'div',
       { class: 'violation-text' },
-      h('p', {}, h('strong', {}, `${shown.check}: `), inSeconds(shown.sentence)),
+      h('p', {}, h('strong', {}, `${translated(shown.check)}: `), inSeconds(translated(shown.sentence))),
       shown.lines.length === 0
         ? null
         : h(
             'details',
             {},
-            h('summary', {}, 'Why'),
-            h('ul', {}, ...shown.lines.map((line) => h('li', {}, inSeconds(line)))),
+            h('summary', {}, t`Why`),
+            h('ul', {}, ...shown.lines.map((line) => h('li', {}, inSeconds(translated(line))))),
           ),
     ),
     violations.length > 1 ? turner(session, at, violations.length) : null,
     h(
       'button',
       { type: 'button', class: 'strong', onclick: () => showViolation(session, at) },
-      `Show it at ${momentText(Math.round(shown.atNs / 1e6) * 1e6)}`,
+      t`Show it at ${momentText(Math.round(shown.atNs / 1e6) * 1e6)}`,
     ),
   ];
 }
@@ -60,9 +61,9 @@ function turner(session: Session, at: number, count: number): HTMLElement {
   return h(
     'div',
     { class: 'turner' },
-    turn('violation before', '\u2039', at - 1),
-    h('span', {}, `${at + 1} of ${count}`),
-    turn('next violation', '\u203a', at + 1),
+    turn(t`violation before`, '\u2039', at - 1),
+    h('span', {}, t`${at + 1} of ${count}`),
+    turn(t`next violation`, '\u203a', at + 1),
   );
 }
 

@@ -1,14 +1,21 @@
 /**
- * How a run came to break a promise, in sentences that each lead to their moment. Every sentence is a fact of the trace. They are chosen by the two
- * ways in which most promises break:
+ * How a run came to break a promise, in sentences that each lead to their moment. Every sentence is a fact of the trace. They are chosen by the
+ * ways in which promises break:
  *
- *     something is forgotten   a member acknowledges an entry, crashes, and starts again without it
- *     something is not known   a member answers while others are ahead: it is cut off, or another one leads
+ *     something is forgotten    a member acknowledges an entry, crashes, and starts again without it
+ *     something is not known    a member answers while others are ahead: it is cut off, or another one leads
+ *     it is counted too early   an entry is committed while disks are still at work on it
+ *     a leader lacks it         an entry is committed, and a member without it gets the votes
+ *     a member is rebuilt       it goes wrong with what a crash, a fault of its disk or a snapshot has left it
+ *     a watch hears wrongly     the change is made; the watch begins, or goes on after a break
+ *     nobody leads              the last leader is gone, and the candidates get nowhere
+ *     a lease changes hands     only a leader measures its time, and another one was elected
  *
- * Where neither is found, the last fault stands before the events that the checker names. Whether a fault was needed only `detcd shrink` can tell.
+ * Where none is found, the last fault stands before the events that the checker names. Whether a fault was needed only `detcd shrink` can tell.
  */
+import { durationText } from '../../sim/faults/fault.ts';
 import { messageTypeNames } from '../../sim/faults/message_types.ts';
-import { argument, Kind } from '../../sim/trace/kinds.ts';
+import { argument, Kind, type KindName } from '../../sim/trace/kinds.ts';
 import { momentText } from '../../sim/trace/moment_text.ts';
 import type { Violation } from '../../sim/trace/run_info.ts';
 import { h } from '../drawing/dom.ts';
@@ -19,6 +26,7 @@ import { eventSentence } from '../model/event_words.ts';
 import { type MemberState, memberStateAt, Role } from '../model/members.ts';
 import type { Operation } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
+import { t, translated } from '../model/text.ts';
 import { eventsOf, lowerBound } from '../model/trace.ts';
 import { jump, section } from './parts.ts';
 
@@ -47,7 +55,7 @@ export function whyPanel(session: Session): HTMLElement {
   const follow = (change: Change): void => {
     if (change === 'violation') {
       causes = causesOf(model, model.info.verdict.violations[Math.max(0, session.violation)] as Violation);
-      place.replaceChildren(section('What led to it', ...causes.map(step)));
+      place.replaceChildren(section(t`What led to it`, ...causes.map(step)));
     } else if (change !== 'selection') return;
     const at = causes.findIndex(({ event }) => event === session.selected);
     place.hidden = causes.length < 2 || (session.selected >= 0 && at < 0);
@@ -70,14 +78,24 @@ export function causesOf(model: RunModel, violation: Violation): Cause[] {
       ? Math.min(...operations.map(({ invokeEvent }) => invokeEvent))
       : (eventsOf(trace, 'crash').findLast((event) => event <= last) ?? 0);
   const isEtcd = model.info.messageTypes === undefined;
+  const stories = [
+    () => [
+      ...forgotten(model, first, last),
+      ...leaseHandedOver(model, violation, last),
+      ...(illegal === undefined ? [] : notKnown(model, illegal)),
+    ],
+    ...[countedEarly, leaderLacks, watchMisled, leaderless, rebuilt].map(
+      (story) => () => story(model, violation, last),
+    ),
+  ];
   const found = isEtcd
-    ? [...forgotten(model, first, last), ...(illegal === undefined ? [] : notKnown(model, illegal))]
+    ? stories.reduce((told: Cause[], story) => (told.length > 0 ? told : story()), [])
     : [];
   const fault = flags.findLast(({ kind, event }) => kind === 'fault' && event <= last);
   const causes = [
     ...(found.length > 0 || fault === undefined
       ? found
-      : [{ event: fault.event, words: `The last fault before: ${fault.words}` }]),
+      : [{ event: fault.event, words: t`The last fault before: ${translated(fault.words)}` }]),
     ...operations.map((operation) => heard(model, operation)),
     ...violation.events
       .filter((event) => event >= 0 && event < trace.length)
@@ -86,7 +104,7 @@ export function causesOf(model: RunModel, violation: Violation): Cause[] {
         event,
         words:
           trace.kinds[event] === Kind.violation
-            ? `A promise breaks: ${violation.check}`
+            ? t`A promise breaks: ${translated(violation.check)}`
             : eventSentence(model, event),
       })),
   ];
@@ -96,7 +114,7 @@ export function causesOf(model: RunModel, violation: Violation): Cause[] {
 }
 
 const nameOf = ({ info }: RunModel, lane: number): string =>
-  info.lanes.find(({ id }) => id === lane)?.name ?? `lane ${lane}`;
+  info.lanes.find(({ id }) => id === lane)?.name ?? t`lane ${lane}`;
 
 const stateOf = ({ trace, lives, progress }: RunModel, lane: number, event: number): MemberState =>
   memberStateAt(trace, lives.get(lane), progress.get(lane), event);
@@ -104,8 +122,11 @@ const stateOf = ({ trace, lives, progress }: RunModel, lane: number, event: numb
 function heard(model: RunModel, { lane, words, result, invokeEvent, returnEvent }: Operation): Cause {
   const name = nameOf(model, lane);
   if (returnEvent < 0)
-    return { event: invokeEvent, words: `${name} asks: ${words}, and never hears an answer` };
-  return { event: returnEvent, words: `${name} has its answer to ${words}: ${result.replace(/^= /, '')}` };
+    return { event: invokeEvent, words: t`${name} asks: ${words}, and never hears an answer` };
+  return {
+    event: returnEvent,
+    words: t`${name} has its answer to ${words}: ${translated(result.replace(/^= /, ''))}`,
+  };
 }
 
 // --- something is forgotten
@@ -133,12 +154,17 @@ function forgotten(model: RunModel, first: number, last: number): Cause[] {
     const ack = acknowledgement(model, entryAt(start - 1)?.event ?? crash, crash, index);
     if (ack < 0) return [];
     const name = nameOf(model, lane);
-    const early = entryAt(ack)?.durability === 'durable' ? '' : ' before its disk has it';
+    const isEarly = entryAt(ack)?.durability !== 'durable';
     return [
       [
-        { event: ack, words: `${name} acknowledges entry ${index}${early}` },
-        { event: crash, words: `${name} crashes` },
-        { event: start, words: `${name} starts again, without entry ${index}` },
+        {
+          event: ack,
+          words: isEarly
+            ? t`${name} acknowledges entry ${index} before its disk has it`
+            : t`${name} acknowledges entry ${index}`,
+        },
+        { event: crash, words: t`${name} crashes` },
+        { event: start, words: t`${name} starts again, without entry ${index}` },
         ...electedWithout(model, start, last, index),
       ],
     ];
@@ -154,14 +180,14 @@ function electedWithout(model: RunModel, start: number, last: number, index: num
   const [lane, term] = [trace.lanes[event] as number, trace.arg(event, argument('role', 'term'))];
   const end = raftLogAt(model, lane, event).find((entry) => entry.term < term)?.index ?? Infinity;
   return end < index
-    ? [{ event, words: `${nameOf(model, lane)} is elected, though its log ends before entry ${index}` }]
+    ? [{ event, words: t`${nameOf(model, lane)} is elected, though its log ends before entry ${index}` }]
     : [];
 }
 
-/** The first message between an append and a crash by which the member says that it has an entry; -1 for none. */
-function acknowledgement({ trace }: RunModel, append: number, crash: number, index: number): number {
-  for (let event = append; event < crash; event++) {
-    if (trace.kinds[event] !== Kind.send || trace.lanes[event] !== trace.lanes[crash]) continue;
+/** The first message from an append on, and before `end`, by which the member says that it has an entry; -1 for none. */
+function acknowledgement({ trace }: RunModel, append: number, end: number, index: number): number {
+  for (let event = append; event < end; event++) {
+    if (trace.kinds[event] !== Kind.send || trace.lanes[event] !== trace.lanes[append]) continue;
     const isYes = trace.arg(event, sendType) === appendResponse && trace.arg(event, sendReject) === 0;
     if (isYes && trace.arg(event, sendIndex) >= index) return event;
   }
@@ -174,7 +200,7 @@ const responseOperation = argument('responseSend', 'operation');
 
 /** Why the member that answered an operation was behind, if it was. */
 function notKnown(model: RunModel, { id, invokeEvent, returnEvent }: Operation): Cause[] {
-  const { trace, members, cuts, flags } = model;
+  const { trace, members } = model;
   let answer = returnEvent;
   const isAnswer = (): boolean =>
     trace.kinds[answer] === Kind.responseSend && trace.arg(answer, responseOperation) === id;
@@ -186,22 +212,235 @@ function notKnown(model: RunModel, { id, invokeEvent, returnEvent }: Operation):
   const others = members.map((member) => ({ lane: member.id, ...stateOf(model, member.id, invokeEvent) }));
   const commit = Math.max(...others.map((other) => other.commit));
   if (own.applied >= commit) return [];
-  const believes = own.role?.role === Role.leader ? `, still as leader of term ${own.role.term}` : '';
+  const believes = own.role?.role === Role.leader ? t`, still as leader of term ${own.role.term}` : '';
   const causes = [
     {
       event: answer,
-      words: `${name} answers${believes}. It has applied ${own.applied} entries, but ${commit} are committed`,
+      words: t`${name} answers${believes}. It has applied ${own.applied} entries, but ${commit} are committed`,
     },
   ];
-  const answerNs = trace.timesNs[answer] as number;
-  const cut = cuts.find(({ startNs, endNs }) => startNs <= answerNs && answerNs <= endNs);
-  const flag = flags.find(({ kind, atNs }) => kind === 'fault' && atNs === cut?.startNs);
-  if (flag !== undefined) causes.push({ event: flag.event, words: `The network is cut: ${cut?.words}` });
+  causes.push(...cutAt(model, answer));
   const newer = others.find(({ role }) => role?.role === Role.leader && role.term > (own.role?.term ?? 0));
   const elected = eventsOf(trace, 'role').findLast(
     (event) => event < invokeEvent && trace.lanes[event] === newer?.lane,
   );
   if (elected !== undefined)
-    causes.push({ event: elected, words: `${eventSentence(model, elected)}, and ${name} does not know it` });
+    causes.push({ event: elected, words: t`${eventSentence(model, elected)}, and ${name} does not know it` });
   return causes;
+}
+
+// --- what the other stories ask of a run
+
+/** The last event of a kind, up to one, for which `where` holds; -1 for none. */
+function lastOf(
+  { trace }: RunModel,
+  kind: KindName,
+  upTo: number,
+  where: (event: number) => boolean,
+): number {
+  return eventsOf(trace, kind).findLast((event) => event <= upTo && where(event)) ?? -1;
+}
+
+const onLane =
+  ({ trace }: RunModel, lane: number) =>
+  (event: number): boolean =>
+    trace.lanes[event] === lane;
+const whoAt = (model: RunModel, event: number): string => nameOf(model, model.trace.lanes[event] as number);
+const isElected =
+  ({ trace }: RunModel) =>
+  (event: number): boolean =>
+    trace.arg(event, 0) === Role.leader;
+
+/** None for an event that was not found. */
+const cause = (event: number, words: (event: number) => string): Cause[] =>
+  event < 0 ? [] : [{ event, words: words(event) }];
+
+/** A checker names the member that is wrong first. A violation has its numbers in its sentence alone, which is English in every trace. */
+function blamed({ members }: RunModel, { sentence }: Violation): number {
+  const [name] = /\bn\d+\b/.exec(sentence) ?? [];
+  return members.find((member) => member.name === name)?.id ?? -1;
+}
+
+/** The first commit that reaches the entry that a violation names. */
+function commitOf({ trace }: RunModel, { sentence }: Violation): { index: number; commit: number } {
+  const index = Number(/\bentry (\d+) of term/.exec(sentence)?.[1]);
+  return { index, commit: eventsOf(trace, 'commit').find((event) => trace.arg(event, 0) >= index) ?? -1 };
+}
+
+/** The cut that holds at an event, told at its beginning. */
+function cutAt({ trace, cuts, flags }: RunModel, event: number): Cause[] {
+  const atNs = trace.timesNs[event] as number;
+  const cut = cuts.find(({ startNs, endNs }) => startNs <= atNs && atNs <= endNs);
+  const flag = flags.find((each) => each.kind === 'fault' && each.atNs === cut?.startNs);
+  return cause(flag?.event ?? -1, () => t`The network is cut: ${translated(cut?.words ?? '')}`);
+}
+
+// --- it is counted too early
+
+function countedEarly(model: RunModel, violation: Violation): Cause[] {
+  const { trace, members } = model;
+  const { index, commit } = commitOf(model, violation);
+  if (commit < 0 || !violation.sentence.includes(' as committed')) return [];
+  const entryAt = (lane: number, event: number) =>
+    raftLogAt(model, lane, event, 1000).find((entry) => entry.index === index);
+  const early = members.flatMap(({ id, name }) => {
+    // The rows of one input come in no order of cause: a leader's append may stand behind its commit.
+    const entry =
+      entryAt(id, commit) ??
+      entryAt(id, lowerBound(trace.timesNs, (trace.timesNs[commit] as number) + 1) - 1);
+    if (entry === undefined || entry.durability === 'durable') return [];
+    const ack = acknowledgement(model, entry.event, commit, index);
+    if (ack < 0)
+      return cause(entry.event, () => t`${name} writes entry ${index}, and its disk does not have it yet`);
+    const durable = eventsOf(trace, 'syncDone').find(
+      (event) => event > ack && trace.lanes[event] === id && entryAt(id, event)?.durability === 'durable',
+    );
+    return cause(ack, () =>
+      durable === undefined
+        ? t`${name} acknowledges entry ${index} before its disk has it`
+        : t`${name} acknowledges entry ${index} while its disk still has ${durationText((trace.timesNs[durable] as number) - (trace.timesNs[ack] as number))} to go`,
+    );
+  });
+  return [
+    ...early.slice(0, toldMax),
+    ...cause(commit, () => t`${whoAt(model, commit)} counts entry ${index} as committed`),
+  ];
+}
+
+// --- a leader lacks it
+
+function leaderLacks(model: RunModel, violation: Violation, last: number): Cause[] {
+  const { trace } = model;
+  const { index, commit } = commitOf(model, violation);
+  const lane = blamed(model, violation);
+  const elected = lastOf(
+    model,
+    'role',
+    last,
+    (event) => trace.lanes[event] === lane && isElected(model)(event),
+  );
+  if (commit < 0 || elected < 0 || !violation.sentence.includes(' leads term ')) return [];
+  const [name, term] = [nameOf(model, lane), trace.arg(elected, argument('role', 'term'))];
+  const votes = eventsOf(trace, 'vote').filter(
+    (event) =>
+      event < elected &&
+      trace.lanes[event] !== lane &&
+      trace.arg(event, 0) === term &&
+      trace.arg(event, 1) === lane,
+  );
+  return [
+    ...cutAt(model, commit),
+    { event: commit, words: t`${whoAt(model, commit)} counts entry ${index} as committed` },
+    ...[...votes].slice(0, toldMax).map((event) => ({ event, words: eventSentence(model, event) })),
+    { event: elected, words: t`${name} is elected for term ${term}, without that entry` },
+  ];
+}
+
+// --- a member is rebuilt
+
+/** What the member's state was last made of: its disk after a crash, a leader's snapshot, or both. */
+function rebuilt(model: RunModel, violation: Violation, last: number): Cause[] {
+  const { trace } = model;
+  const lane = blamed(model, violation);
+  const [name, isOwn] = [nameOf(model, lane), onLane(model, lane)];
+  const [crash, stop] = [lastOf(model, 'crash', last, isOwn), lastOf(model, 'stopped', last, isOwn)];
+  const end = Math.max(crash, stop);
+  const boot = lastOf(model, 'boot', last, (event) => end >= 0 && event > end && isOwn(event));
+  const lifeBefore = lastOf(model, 'boot', end, isOwn);
+  const since = (kind: KindName): Cause[] =>
+    cause(
+      lastOf(model, kind, last, (event) => event > lifeBefore && isOwn(event)),
+      (event) => eventSentence(model, event),
+    );
+  const lost = crash > stop ? trace.arg(crash, argument('crash', 'droppedSectors')) : 0;
+  const story = [
+    ...since('diskFault'),
+    ...since('snapshotInstalled'),
+    ...cause(end, () =>
+      stop > crash
+        ? eventSentence(model, stop)
+        : lost > 0
+          ? t`${name} crashes, and ${lost} sectors that it had written are lost`
+          : t`${name} crashes`,
+    ),
+    ...cause(boot, () => t`${name} starts again, from what its disk has`),
+  ];
+  return story.length === 0 ? [] : [...story, ...since('failed')];
+}
+
+// --- a watch hears wrongly
+
+function watchMisled(model: RunModel, { sentence }: Violation, last: number): Cause[] {
+  const { trace, operations } = model;
+  const [, watch, client] = /^watch (\d+) of (\S+)/.exec(sentence) ?? [];
+  const news = eventsOf(trace, 'watched').filter(
+    (event) => event <= last && trace.arg(event, 0) === Number(watch) && whoAt(model, event) === client,
+  );
+  const [opened] = news;
+  if (opened === undefined) return [];
+  // The change that is missed, or heard of wrongly, is named last.
+  const revision = Number([...sentence.matchAll(/\) of revision (\d+)/g)].at(-1)?.[1]);
+  const made = eventsOf(trace, 'apply').find((event) => trace.arg(event, 1) >= revision) ?? -1;
+  const resumed =
+    news.findLast((event) => trace.text(event, argument('watched', 'text')).includes('"resumed"')) ?? -1;
+  const since = (kind: KindName, where: (event: number) => boolean = () => true): number =>
+    lastOf(model, kind, last, (event) => event > made && made >= 0 && where(event));
+  const isCompaction = (event: number): boolean =>
+    operations.byId(trace.arg(event, 0))?.words.startsWith('compact') === true;
+  return [
+    ...cause(made, () => t`The change of revision ${revision} is made, first on ${whoAt(model, made)}`),
+    ...cause(opened, () => t`${client} begins watch ${watch}`),
+    ...cause(since('return', isCompaction), (event) => eventSentence(model, event)),
+    ...cause(since('crash'), (event) => t`${whoAt(model, event)} crashes`),
+    ...cause(since('snapshotInstalled'), (event) => eventSentence(model, event)),
+    ...cause(resumed, () => t`Watch ${watch} goes on over a new connection`),
+    ...cause(news.at(-1) ?? -1, (event) => eventSentence(model, event)),
+  ];
+}
+
+// --- nobody leads
+
+function leaderless(model: RunModel, { sentence }: Violation, last: number): Cause[] {
+  const { trace, flags } = model;
+  const elected = lastOf(model, 'role', last, isElected(model));
+  if (!sentence.includes('nobody leads') || elected < 0) return [];
+  const lane = trace.lanes[elected] as number;
+  const ends = [...eventsOf(trace, 'role', 'crash', 'stopped', 'failed')];
+  const gone = ends.find((event) => event > elected && event <= last && trace.lanes[event] === lane) ?? -1;
+  const tries = ends.filter(
+    (event) =>
+      event > elected &&
+      event <= last &&
+      trace.kinds[event] === Kind.role &&
+      (trace.arg(event, 0) === Role.preCandidate || trace.arg(event, 0) === Role.candidate),
+  );
+  const fault = flags.findLast(({ kind, event }) => kind === 'fault' && event <= last);
+  return [
+    ...cause(gone, () => t`${nameOf(model, lane)}, the last leader, leads no more`),
+    ...cause(fault?.event ?? -1, () => t`The last fault before: ${translated(fault?.words ?? '')}`),
+    ...cause(
+      tries[0] ?? -1,
+      (event) => t`${whoAt(model, event)} tries to become leader. From here on nobody wins an election`,
+    ),
+  ];
+}
+
+// --- a lease changes hands
+
+function leaseHandedOver(model: RunModel, { check }: Violation, last: number): Cause[] {
+  const elected = lastOf(model, 'role', last, isElected(model));
+  const before = lastOf(model, 'role', elected - 1, isElected(model));
+  if (!/\blease\b/.test(check) || before < 0) return [];
+  const lane = model.trace.lanes[before] as number;
+  const since = (kind: KindName): number =>
+    lastOf(model, kind, last, (event) => event > before && onLane(model, lane)(event));
+  return [
+    ...cutAt(model, elected),
+    ...cause(since('crash'), () => t`${nameOf(model, lane)} crashes`),
+    ...[since('pause'), since('resume')].flatMap((event) => cause(event, () => eventSentence(model, event))),
+    {
+      event: elected,
+      words: t`${whoAt(model, elected)} leads after ${nameOf(model, lane)}. From now on its clock measures the leases`,
+    },
+  ];
 }

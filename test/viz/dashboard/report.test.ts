@@ -3,9 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { readResults } from '../../../scenarios/cli/swarm_results.ts';
-import { sourceOf } from '../../../viz/model/run_source.ts';
+import { isResults, sourceOf } from '../../../viz/model/run_source.ts';
 import { failedRunAddress, spanText } from '../../../viz/page/dashboard.ts';
-import { isResults } from '../../../viz/page/places.ts';
 import { parsedResults, swarmReport } from '../../../viz/worker/swarm_report.ts';
 import { resultsText } from './results.ts';
 

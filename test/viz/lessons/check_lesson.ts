@@ -1,10 +1,15 @@
 import { expect } from 'vitest';
 import { endsOf, type Lesson, runAddress, say, walk, type Words } from '../../../viz/lessons/lesson.ts';
 import { liveStart } from '../../../viz/live/live_start.ts';
+import { hasEnglish } from '../../../viz/model/translator.ts';
 import { LiveSession } from '../../../viz/worker/live_session.ts';
+import { inChinese } from '../languages.ts';
 import { madeRuns } from './made_runs.ts';
 
-/** Makes a lesson's runs and holds every step to what it says of them. */
+/** Every number and every name of a machine. */
+const factsIn = (text: string): Set<string> => new Set(text.match(/[nc]?\d+(?:[.,]\d+)*/g));
+
+/** Makes a lesson's runs and holds every step to what it says of them, in both languages. */
 export function checkLesson(lesson: Lesson): void {
   const runs = madeRuns(lesson);
   const scenes = walk(lesson, runs);
@@ -17,6 +22,17 @@ export function checkLesson(lesson: Lesson): void {
     expect(step.assert.holds(scene), `${step.title}: ${say(step.assert.says, scene)}`).toBe(true);
     const texts: readonly Words[] = [step.text, step.answer, step.question.ask, ...step.question.choices];
     for (const words of texts) expect(say(words, scene)).not.toMatch(/undefined|NaN|lane \d|n0\b|^\s*$/);
+    for (const words of [...texts, step.title, step.assert.says, lesson.end]) {
+      const [english, chinese] = [say(words, scene), inChinese(() => say(words, scene))];
+      expect(factsIn(chinese), chinese).toEqual(factsIn(english));
+      expect(hasEnglish(chinese), chinese).toBe(false);
+    }
+    expect(
+      inChinese(() => step.assert.holds(scene)),
+      step.title,
+    ).toBe(true);
+    const choices = inChinese(() => step.question.choices.map((words) => say(words, scene)));
+    expect(new Set(choices).size, step.title).toBe(choices.length);
   });
 }
 

@@ -9,7 +9,9 @@ import { itself, type Lesson, LessonError, say, walk, choiceOrder } from '../../
 import { replication } from '../../../viz/lessons/log.ts';
 import { snapshotInstall } from '../../../viz/lessons/members.ts';
 import { watchResume } from '../../../viz/lessons/watches.ts';
+import { translated } from '../../../viz/model/text.ts';
 import { newsAt } from '../../../viz/panels/stage.ts';
+import { inChinese } from '../languages.ts';
 import { checkEnd, checkLesson } from './check_lesson.ts';
 import { madeRuns } from './made_runs.ts';
 
@@ -64,7 +66,9 @@ describe('lessons', () => {
   });
 
   it('on watches says which kind of crash is silent', () => {
-    expect(told(watchResume)).toMatch(/The machine of n\d dies.*If only the process ends/);
+    expect(told(watchResume)).toMatch(
+      /process of n\d is killed.*Only \d+(?:\.\d+)? ms after.*whole machine dies.*after 2 s/,
+    );
   });
 
   it('that do not fit their run say which step waits for what', () => {
@@ -114,7 +118,7 @@ describe('the lessons from zero', () => {
           const texts = [text, news(scene.at), question.ask, ...question.choices, answer, assert.says];
           return [...texts.map((words) => say(words, scene)), news(scene.shown)];
         }),
-        lesson.end,
+        translated(lesson.end),
       ])
       .join('\n');
 
@@ -126,6 +130,17 @@ describe('the lessons from zero', () => {
       expect(new RegExp(`.\\b${word}`, 'is').exec(text)?.[0], word).toBe(`*${word}`);
     expect(text).not.toMatch(
       /\b(?:member|node|cluster|log\b|entr[yi]|commit|quorum|append|fsync|replica|partition|timeout|crash|revision|seed|etcd|pre-)/i,
+    );
+  });
+
+  it('do so in Chinese, too', () => {
+    const text = inChinese(read);
+    const explained =
+      '机器 客户端 put 消息 副本 网络 get 一致 宕机 领导人 跟随者 计时器 候选人 选票 选举 心跳 任期 暂停 多数派 Raft';
+    for (const word of explained.split(' '))
+      expect(new RegExp(`.${word}`, 's').exec(text)?.[0], word).toBe(`*${word}`);
+    expect(text).not.toMatch(
+      /成员|节点|集群|日志|条目|提交|法定人数|追加|分区|超时|崩溃|修订|种子|etcd|预投票/,
     );
   });
 

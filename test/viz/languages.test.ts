@@ -1,0 +1,65 @@
+import { describe, expect, it } from 'vitest';
+import { kindSchemas, roleNames } from '../../sim/trace/kinds.ts';
+import { groupNames } from '../../viz/model/messages.ts';
+import { keyOf, plainName, t, translated } from '../../viz/model/text.ts';
+import { inChinese, sectionsOf } from './languages.ts';
+
+const chinese = sectionsOf('zh');
+const valuesIn = (text: string): string[] =>
+  [...new Set(text.match(/\{(?:\d+|it)\b/g))].toSorted((a, b) => (a < b ? -1 : 1));
+
+describe('a catalogue', () => {
+  it('has in each text the values of its English', () => {
+    const all = [chinese, sectionsOf('en')]
+      .flatMap((sections) => Object.values(sections))
+      .flatMap((texts) => Object.entries(texts));
+    expect(all.filter(([english, text]) => valuesIn(english).join() !== valuesIn(text).join())).toEqual([]);
+  });
+
+  it('has no two texts under one key', () => {
+    const { page = {}, lessons = {} } = chinese;
+    const all = Object.keys({ ...page, ...lessons });
+    expect(new Set(all.map(keyOf)).size).toBe(all.length);
+    expect(
+      Object.keys(page).filter((english) => english in lessons && lessons[english] !== page[english]),
+    ).toEqual([]);
+  });
+
+  it('has the names of roles, of kinds of events and of groups of messages', () => {
+    const names = [...roleNames, ...kindSchemas.map(({ name }) => name), ...groupNames].map(plainName);
+    expect(inChinese(() => names.filter((name) => translated(name) === name))).toEqual([]);
+  });
+});
+
+describe('a text', () => {
+  const counts = (): string[] => [1, 1234].map((count) => t`${count} events`);
+
+  it('has the plurals and numbers of its language', () => {
+    expect(counts()).toEqual(['1 event', '1,234 events']);
+    expect(inChinese(counts)).toEqual(['1 个事件', '1,234 个事件']);
+  });
+
+  it('of the simulator is read by its templates, and what is somebody’s own stays as it is', () => {
+    const said = [
+      'n2 leads term 4, but its log does not have it: entry 57 of term 3 was committed in term 3',
+      'get(x) = "held by c2" by c4, from 1 ms to 2 ms',
+      'n2 panicked: applying entry 70 after 21',
+    ];
+    expect(inChinese(() => said.map(translated))).toEqual([
+      'n2 是任期 4 的领导人，但它的日志中没有该条目：任期 3 的条目 57 在任期 3 就已提交',
+      'get(x) = "held by c2"［c4］，从 1 ms 至 2 ms',
+      'n2 异常终止：“applying entry 70 after 21”',
+    ]);
+  });
+
+  it('that is not understood stays English as a whole, whatever it is', () => {
+    const said = [
+      'the cat and the leader sat on a mat',
+      'constructor',
+      '',
+      'a, '.repeat(200),
+      `${'n1: '.repeat(150)}"`,
+    ];
+    expect(inChinese(() => said.map(translated))).toEqual(said);
+  });
+});
