@@ -42,6 +42,24 @@ export function measureZoom(page: Page, durationNs: number, frames = 180): Promi
   })()`);
 }
 
+/** The mean length of a frame of the stage, in ms, at 1920x1080, from the moment of the link on, while it plays at its usual speed. */
+export async function measureStage(page: Page, link: string, frames = 300): Promise<number> {
+  await page.setViewportSize({ width: 1920, height: 1080 });
+  await page.evaluate(`location.hash = ${JSON.stringify(link)}`);
+  await page.waitForSelector('.ring-machines circle');
+  return page.evaluate(`(async () => {
+    const frame = () => new Promise((done) => requestAnimationFrame(done));
+    const go = document.querySelector('.ring-go');
+    go.click();
+    for (let i = 0; i < 30; i++) await frame();
+    const began = await frame();
+    let now = began;
+    for (let i = 0; i < ${frames}; i++) now = await frame();
+    if (go.textContent !== 'Pause') throw new Error('the film has ended before it was measured');
+    return (now - began) / ${frames};
+  })()`);
+}
+
 /**
  * The page's work for an input: its handler, and the next frame from its first callback to the end of its task. Waiting for
  * the display is no work.

@@ -1,5 +1,7 @@
 import { cpus, loadavg } from 'node:os';
 import { gzipSync } from 'node:zlib';
+import { runScenario } from '../../scenarios/any_run.ts';
+import { findScenario } from '../../scenarios/catalogue.ts';
 import { encodeRunFile } from '../../sim/trace/codec.ts';
 import { jsonLines } from '../../sim/trace/json_lines.ts';
 import { syntheticRun } from '../viz/synthetic_trace.ts';
@@ -10,6 +12,7 @@ import {
   measureLoad,
   measureSearches,
   measureSeeks,
+  measureStage,
   measureSteps,
   measureZoom,
   memoryMb,
@@ -43,6 +46,9 @@ const bars = {
   search: bar('search, the slowest of five', 'ms', 100),
   cone: bar('causal cone p95', 'ms', 50),
   memory: bar('memory', 'MB', 250),
+  // A frame of 60 a second is 16.7 ms; the rest is for the clock of the display.
+  stage5: bar('stage, 5 machines, frame', 'ms', 17),
+  stage51: bar('stage, 51 machines, frame', 'ms', 33.4),
 };
 
 async function round(browser: TestBrowser, home: string, events: number, durationNs: number): Promise<void> {
@@ -71,6 +77,14 @@ async function round(browser: TestBrowser, home: string, events: number, duratio
   const { page: other } = await browser.open(home);
   bars.lines.values.push((await measureLoad(other, 'trace=traces/bench.jsonl.gz')).loadMs);
   await other.close();
+  for (const [members, { values }] of [
+    [5, bars.stage5],
+    [51, bars.stage51],
+  ] as const) {
+    const { page: film } = await browser.open(home);
+    values.push(await measureStage(film, `trace=traces/stage${members}.detcd&stage&t=3000000000`));
+    await film.close();
+  }
 }
 
 /** The run as the page and the command line export it: too long for one text. */
@@ -85,6 +99,19 @@ async function main(): Promise<void> {
   const files = new PageFiles();
   files.write('bench.detcd', gzipSync(encodeRunFile(run)));
   files.write('bench.jsonl.gz', gzipSync(linesOf(run)));
+  const busyCluster = findScenario('calm-days');
+  if (busyCluster === undefined) throw new Error('there is no scenario calm-days');
+  for (const members of [5, 51]) {
+    const made = runScenario({
+      scenario: busyCluster,
+      seed: '1',
+      bugs: [],
+      members,
+      clients: 5,
+      durationMs: 9000,
+    });
+    files.write(`stage${members}.detcd`, gzipSync(encodeRunFile(made)));
+  }
   const home = await files.serve();
   const browser = await TestBrowser.launch();
   const [busy = 0] = loadavg();
