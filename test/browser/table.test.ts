@@ -77,12 +77,15 @@ describePage('search and the table of events', (stage) => {
   it('opens a link to a view, and moves without loading again for another', async () => {
     const { page, errors, requests } = await open('&from=1000000000&to=1100000000&sel=500');
     expect(await page.locator('.inspector .head').textContent()).toContain('event 500');
-    const asked = requests.length;
+    // The page fetches more of its own code when it is idle, whenever that is.
+    const loads = (): string[] => requests.filter((url) => !url.includes('/assets/'));
+    const asked = loads();
+    expect(asked.join()).toContain('.detcd');
     await page.evaluate(`location.hash = location.hash.replace('sel=500', 'sel=501')`);
     await page.waitForFunction(
       `document.querySelector('.inspector .head').textContent.includes('event 501')`,
     );
-    expect(requests.length).toBe(asked);
+    expect(loads()).toEqual(asked);
     expect(errors).toEqual([]);
     await page.close();
   });
