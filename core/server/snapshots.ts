@@ -103,6 +103,8 @@ export class SnapshotMaker {
       parts.config.failpoint('raftAfterSaveSnap');
       parts.config.failpoint('raftBeforeWALSaveSnapshot');
       parts.wal.saveSnapshot({ index, term });
+      // A start takes no snapshot beyond the log's commit index, and that may lag: what raft learnt from the backend it never saves (boot.ts).
+      parts.wal.saveCommit(index);
       parts.config.failpoint('walBeforeSync');
       parts.wal.sync(this.token);
     } else {

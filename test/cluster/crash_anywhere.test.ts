@@ -12,4 +12,10 @@ describe('killing every member at any event', () => {
       { numRuns: runs(3, 400) },
     );
   });
+
+  it('a snapshot counts, too, if only the backend had told the member that its entries are committed', () => {
+    const modes = ['keep', 'keep', 'drop'] as const;
+    const plan = { seed: 455645, members: 3, events: [186, 0], modes, snapshotCount: 10, cutsOffLast: true };
+    expect(crashEveryMemberAt(plan)).toEqual([]);
+  });
 });

@@ -171,6 +171,11 @@ export class Wal {
     this.writer.append(type, body.written, body.length);
   }
 
+  /** Makes the saved hard state say that this entry is committed, if it does not yet. */
+  saveCommit(commit: number): void {
+    if (this.hardState.commit < commit) this.save({ ...this.hardState, commit }, []);
+  }
+
   /** Notes that the state up to this entry is in a snapshot, whose file must be durable already. */
   saveSnapshot(mark: SnapshotMark): void {
     this.append(RecordType.snapshot, writeSnapshotMark, mark);
