@@ -47,13 +47,16 @@ export function authChurn(options: Partial<AuthChurnOptions> = {}): Workload {
   };
 }
 
-/** Until it is done: doing it twice is refused, which is as good. */
-function* surely(client: WorkloadClient, request: ClientRequest): Script {
-  for (;;) {
+/**
+ * Until it is done: doing it twice is refused, which is as good. Returns whether an attempt was left without an answer: a member that is cut off
+ * may hold it back, and it is done once more, at any time.
+ */
+function* surely(client: WorkloadClient, request: ClientRequest): Script<boolean> {
+  for (let lingers = false; ;) {
     const done = yield* client.etcd.call(request);
-    if (done.status === 'ok') return;
-    const { message } = done;
-    if (/already|is not granted|not enabled|not found/.test(message)) return;
+    if (done.status === 'ok') return lingers;
+    if (/already|is not granted|not enabled|not found/.test(done.message)) return lingers;
+    lingers ||= done.status === 'unknown';
     yield* client.sleep(100);
   }
 }
@@ -134,13 +137,15 @@ function* change(client: WorkloadClient, user: number, key: string, allowed: boo
   const callNs = yield* etcd.now();
   const [role, of] = [bytes(roleOf(user)), bytes(key)];
   const perm = { permType: 'READWRITE', key: of, range_end: bytes('') } as const;
-  yield* surely(
+  const lingers = yield* surely(
     client,
     allowed
       ? { kind: 'role_grant_permission', role_grant_permission: { name: role, perm } }
       : { kind: 'role_revoke_permission', role_revoke_permission: { role, key: of } },
   );
-  noteChange(client, { user: userOf(user), key, allowed, callNs, returnNs: yield* etcd.now() });
+  const made = { user: userOf(user), key, allowed, callNs };
+  noteChange(client, { ...made, returnNs: yield* etcd.now() });
+  if (lingers) noteChange(client, { ...made, returnNs: null });
 }
 
 function noteChange(client: WorkloadClient, made: Omit<PermissionChange, 'access'>): void {

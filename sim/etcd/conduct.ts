@@ -100,8 +100,8 @@ interface Confirmations {
   term: number;
   /** The newest number that a heartbeat had. Each read gives heartbeats a new one, and they compare as texts do. */
   newest: ByteString;
-  /** Reads in the order in which they came: who passed each on, what he calls it, and the newest number before. He may ask again. */
-  readonly asked: { readonly read: string; readonly before: ByteString }[];
+  /** Reads in the order in which they came: who passed each on, what he calls it, the newest number before, and all who have been the voters since. He may ask again. */
+  readonly asked: { readonly read: string; readonly before: ByteString; readonly voters: Voters[] }[];
   /** By member: the newest number that it has answered. */
   readonly answered: Map<number, ByteString>;
   /** When it last went on after a standstill: the newest number before, and who voted. */
@@ -293,9 +293,9 @@ export class Conduct {
     return known;
   }
 
-  onReadAsked(leader: number, term: number, from: number, context: ByteString): void {
+  onReadAsked(leader: number, term: number, from: number, context: ByteString, voters: Voters): void {
     const { asked, newest } = this.confirmationsOf(leader, term);
-    asked.push({ read: `${from} ${context}`, before: newest });
+    asked.push({ read: `${from} ${context}`, before: newest, voters: [voters] });
     if (asked.length > readsRemembered) asked.shift();
   }
 
@@ -304,20 +304,24 @@ export class Conduct {
     if (number > confirmations.newest) confirmations.newest = number;
   }
 
-  onHeartbeatAnswer(leader: number, term: number, from: number, number: ByteString): void {
-    const { answered } = this.confirmationsOf(leader, term);
+  onHeartbeatAnswer(leader: number, term: number, from: number, number: ByteString, voters: Voters): void {
+    const { asked, answered } = this.confirmationsOf(leader, term);
+    for (const read of asked) if (read.voters.at(-1) !== voters) read.voters.push(voters);
     if (number > (answered.get(from) ?? emptyByteString)) answered.set(from, number);
   }
 
-  /** The leader tells the one who passed it on that the read may be served. */
+  /** The leader tells the one who passed it on that the read may be served. That waits for the disk, and the voters may change meanwhile. */
   onReadConfirmed(leader: number, term: number, to: number, context: ByteString, voters: Voters): void {
     const { asked, answered } = this.confirmationsOf(leader, term);
     const at = asked.findIndex(({ read }) => read === `${to} ${context}`);
     const [confirmed] = at < 0 ? [] : asked.splice(at, 1);
     if (confirmed === undefined) return;
     this.looked.confirmedReads++;
-    const names = unheard(leader, voters, answered, confirmed.before).map((each) => this.nameOf(each));
-    if (names.length === 0) return;
+    const silent = [voters, ...confirmed.voters].map((each) =>
+      unheard(leader, each, answered, confirmed.before),
+    );
+    if (silent.some(({ length }) => length === 0)) return;
+    const names = (silent[0] ?? []).map((each) => this.nameOf(each));
     const sentence = `${this.nameOf(leader)} confirms a read of ${this.nameOf(to)}, and since it came nothing was heard from ${names.join(', ')}`;
     this.tell('confirmedReads', sentence, [leader]);
   }

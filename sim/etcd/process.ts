@@ -245,9 +245,12 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     if (role !== 'leader') return;
     if (type === MessageType.appResp || type === MessageType.heartbeatResp)
       this.answeredNs = this.world.scheduler.nowNs;
-    if (type === MessageType.readIndex) conduct.onReadAsked(this.number, ownTerm, from, message.context);
+    const voters = this.requireMember().configuration;
+    if (voters === null) return;
+    if (type === MessageType.readIndex)
+      conduct.onReadAsked(this.number, ownTerm, from, message.context, voters);
     else if (type === MessageType.heartbeatResp && term === ownTerm)
-      conduct.onHeartbeatAnswer(this.number, ownTerm, from, message.context);
+      conduct.onHeartbeatAnswer(this.number, ownTerm, from, message.context, voters);
   }
 
   snapshot(message: Message, database: Uint8Array, cause: number): void {

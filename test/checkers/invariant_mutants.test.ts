@@ -104,8 +104,8 @@ function conduct({ conduct: told, answers }: Invariants, { member, term, wrong }
   told.onLeader(member, term, nowNs);
   told.onRenewal(other(member), wrong === 'leadersRenew' ? term - 1 : term, nowNs + 5 * nsPerSecond);
   told.onHeartbeat(member, term, fromText('1'));
-  told.onReadAsked(member, term, follower, asked);
-  told.onHeartbeatAnswer(member, term, follower, fromText(wrong === 'confirmedReads' ? '1' : '2'));
+  told.onReadAsked(member, term, follower, asked, voters);
+  told.onHeartbeatAnswer(member, term, follower, fromText(wrong === 'confirmedReads' ? '1' : '2'), voters);
   told.onReadConfirmed(member, term, follower, asked, voters);
   told.onClaim(4, 1n, nowNs, wrong === 'claimedLeases' ? nowNs - 1 : nowNs);
   told.onShown(member, term, 7);

@@ -15,3 +15,12 @@ it.each([
   const { verdict } = runScenario({ scenario: findScenario(name) as Scenario, seed }).info;
   expect([verdict.violations, verdict.passed]).toEqual([[], true]);
 });
+
+it.each([
+  ['auth-churn', '1016', 'a grant without an answer is done after the next revoke', 5, 25_000],
+  ['replaced-machines', '1022', 'a member is added between a read’s quorum and its answer', 4, 40_000],
+])('%s %s was red without a mistake: %s', (name, seed, _why, clients, durationMs) => {
+  const scenario = findScenario(name) as Scenario;
+  const { verdict } = runScenario({ scenario, seed, members: 3, clients, durationMs }).info;
+  expect([verdict.violations, verdict.passed]).toEqual([[], true]);
+});
