@@ -92,19 +92,40 @@ const chunkBytes = 8192;
 /** Up to here eight at a time are faster: keys of 12 bytes take 50 instead of 97 ns, values of 100 bytes 290 instead of 350. */
 const shortBytes = 256;
 
+/** Between bytes and byte strings that are not short. */
+export interface LongCopies {
+  readonly read: (bytes: Uint8Array, start: number, end: number) => string;
+  readonly write: (text: string, into: Uint8Array, at: number) => void;
+}
+
+export const plainCopies: LongCopies = {
+  read(bytes, start, end) {
+    let out = '';
+    for (let at = start; at < end; at += chunkBytes) {
+      const chunk = bytes.subarray(at, Math.min(at + chunkBytes, end));
+      out += String.fromCharCode.apply(null, chunk as unknown as number[]);
+    }
+    return out;
+  },
+  write(text, into, at) {
+    for (let i = 0; i < text.length; i++) into[at + i] = text.charCodeAt(i);
+  },
+};
+
+let longCopies = plainCopies;
+
+/** The language can only copy them byte by byte. A host that has something faster, with the same results, says so here. */
+export function useLongCopies(copies: LongCopies): void {
+  longCopies = copies;
+}
+
 /** The bytes in [start, end). */
 export function fromBytes(bytes: Uint8Array, start = 0, end: number = bytes.length): ByteString {
+  if (end - start > shortBytes) return longCopies.read(bytes, start, end) as ByteString;
   let out = '';
   let at = start;
-  if (end - start <= shortBytes) {
-    for (; at + 8 <= end; at += 8) out += eightBytes(bytes, at);
-    for (; at < end; at++) out += String.fromCharCode(bytes[at] as number);
-    return out as ByteString;
-  }
-  for (; at < end; at += chunkBytes) {
-    const chunk = bytes.subarray(at, Math.min(at + chunkBytes, end));
-    out += String.fromCharCode.apply(null, chunk as unknown as number[]);
-  }
+  for (; at + 8 <= end; at += 8) out += eightBytes(bytes, at);
+  for (; at < end; at++) out += String.fromCharCode(bytes[at] as number);
   return out as ByteString;
 }
 
@@ -123,8 +144,13 @@ function eightBytes(b: Uint8Array, at: number): string {
 
 export function toBytes(text: ByteString): Uint8Array {
   const out = new Uint8Array(text.length);
-  for (let i = 0; i < text.length; i++) out[i] = text.charCodeAt(i);
+  writeByteString(text, out, 0);
   return out;
+}
+
+/** There must be room. */
+export function writeByteString(text: ByteString, into: Uint8Array, at: number): void {
+  (text.length > shortBytes ? longCopies : plainCopies).write(text, into, at);
 }
 
 /** Below this a loop is as fast as `set`, which needs a view of the bytes. */

@@ -1,5 +1,5 @@
 import { AssertionError } from './assert.ts';
-import { type ByteString, copyBytes, fromBytes } from './bytes.ts';
+import { type ByteString, copyBytes, fromBytes, writeByteString } from './bytes.ts';
 
 /**
  * The protocol buffers wire format: tag = field << 3 | type, type 0 varint, 1 fixed64, 2 length-delimited, 5 fixed32.
@@ -111,8 +111,7 @@ export class ProtobufWriter {
     this.rawVarint(field * 8 + 2);
     this.rawVarint(text.length);
     this.reserve(text.length);
-    const { buffer, length } = this;
-    for (let i = 0; i < text.length; i++) buffer[length + i] = text.charCodeAt(i);
+    writeByteString(text, this.buffer, this.length);
     this.length += text.length;
   }
 

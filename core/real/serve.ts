@@ -11,6 +11,7 @@
  */
 import { mkdirSync } from 'node:fs';
 import type { TlsOptions } from 'node:tls';
+import { useLongCopies } from '../base/bytes.ts';
 import { noNode } from '../base/ids.ts';
 import { nsPerSecond } from '../limits.ts';
 import { type Clock, DiskError } from '../ports.ts';
@@ -29,7 +30,7 @@ import { DataLock } from './host/data_lock.ts';
 import { ReadOnlyDisk } from './host/disk.ts';
 import { MemberHost } from './host/member_host.ts';
 import { NoPeers, type PeerTransport } from './host/network.ts';
-import { LineLog, systemRandom } from './host/ports.ts';
+import { bufferCopies, LineLog, systemRandom } from './host/ports.ts';
 import { withWayOn } from './host/way_on.ts';
 import { joinedCluster } from './peers/join.ts';
 import { newRaftHttp, peerTlsOf, type RaftHttp } from './peers/raft_http.ts';
@@ -91,6 +92,7 @@ export class Served {
 
 /** Starts a member. Resolves when its addresses are served; throws ConfigError for what a person can mend, and leaves nothing behind. */
 export async function serve(config: ServeConfig, options: ServeOptions): Promise<Served> {
+  useLongCopies(bufferCopies);
   const tokens = tokensOf(config);
   makeDataDirectory(config.dataDirectory);
   const lock = DataLock.take(config.dataDirectory);

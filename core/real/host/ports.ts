@@ -1,5 +1,6 @@
-/** The machine's clock, randomness and log as the core's ports. (The disk is in disk.ts, the network in network.ts.) */
+/** The machine's clock, randomness, log and copying as the core's ports. (The disk is in disk.ts, the network in network.ts.) */
 import { randomInt } from 'node:crypto';
+import type { LongCopies } from '../../base/bytes.ts';
 import type { NodeIdTable } from '../../base/ids.ts';
 import { nsPerMs } from '../../limits.ts';
 import type { Clock, Log, LogLevel, Random, Token } from '../../ports.ts';
@@ -120,3 +121,11 @@ export class LineLog implements Log {
     return text.replace(/[0-9a-f]{14,16}/g, (number) => names.get(number) ?? number);
   }
 }
+
+const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+
+/** Latin-1 is one byte a character, as a byte string is. */
+export const bufferCopies: LongCopies = {
+  read: (bytes, start, end) => bufferOf(bytes).toString('latin1', start, end),
+  write: (text, into, at) => void bufferOf(into).write(text, at, 'latin1'),
+};
