@@ -102,6 +102,9 @@ export class Answers {
         memberText(ID, toText(name), isLearner, [...peerURLs, ...clientURLs].map(toText)),
       );
       this.onTold(id, 'members', listText(told), listText(knownMembers(at.state)));
+    } else if (request.kind === 'move_leader') {
+      const { ids } = at.state;
+      this.onTold(id, 'leader', `${request.move_leader.targetID}`, `${ids.foreign(at.member.leader)}`);
     } else if (response.kind === 'status') {
       const { raftTerm, raftIndex, raftAppliedIndex } = response.status;
       const { term, commitIndex, appliedIndex } = at.member;

@@ -14,7 +14,7 @@ import {
 import type { Event, WatchResponse } from '../../core/api/watch.ts';
 import { assert, fail } from '../../core/base/assert.ts';
 import { type ByteString, compareStrings, emptyByteString, fromText, toText } from '../../core/base/bytes.ts';
-import type { KeeperId, Outcome, WatchId, WatchOptions } from '../../core/client/api.ts';
+import type { KeeperId, Outcome, WatchAnswer, WatchId, WatchOptions } from '../../core/client/api.ts';
 import type { Caller, CallId, ClientObserver } from '../../core/client/calls.ts';
 import { authRefusalOf, isAboutAuth } from '../checkers/auth.ts';
 import { requestJson, watchRequestJson } from '../checkers/history/call_json.ts';
@@ -176,6 +176,8 @@ export class CallRecorder implements ClientObserver {
   private readonly client: string;
   private readonly open = new Map<CallId, Open>();
   private readonly watches = new Map<WatchId, RecordedWatch>();
+  /** Of watches that the script has not canceled: how many of their responses it has read. */
+  private readonly readers = new Map<WatchId, { readonly record: RecordedWatch; read: number }>();
   /** Who calls in the history: the script, each keeper, and the client by itself can each have a call open. */
   private process: number;
   private readonly keepers = new Map<KeeperId, number>();
@@ -325,6 +327,7 @@ export class CallRecorder implements ClientObserver {
     };
     this.history.watches.push(record);
     this.watches.set(id, record);
+    this.readers.set(id, { record, read: 0 });
     const cause = this.byHand?.cause ?? -1;
     this.byHand = null;
     const opened = { kind: 'opened', ...watchRequestJson(request) };
@@ -348,7 +351,25 @@ export class CallRecorder implements ClientObserver {
     if (response.canceled) this.watches.delete(id);
   }
 
+  /** The script gets an answer of a watch; null: its time is up. */
+  onWatchRead(id: WatchId, answer: WatchAnswer | null): void {
+    const reader = this.readers.get(id);
+    if (reader === undefined) return;
+    const { request, responses } = reader.record;
+    const isOwed = (kind?: string): boolean =>
+      kind !== 'created' && (kind !== 'progress' || request.progress_notify === true);
+    if (!isOwed(answer?.kind)) return;
+    const responseAt = (at: number) => responses[at]?.response as WatchResponse | undefined;
+    let next = responseAt(reader.read);
+    while (next !== undefined && !isOwed(watchResponseKind(next))) next = responseAt(++reader.read);
+    // The end stays.
+    if (next?.canceled === false) reader.read++;
+    const owed = next === undefined ? null : answerOf(next);
+    this.world.invariants.conduct.onHanded(this.endpoint, reader.record.id, answer, owed);
+  }
+
   onWatchCanceled(id: WatchId): void {
+    this.readers.delete(id);
     const record = this.watches.get(id);
     if (record !== undefined) this.traceWatch(record, 0, 0, { kind: 'closed' });
     this.watches.delete(id);
@@ -391,6 +412,18 @@ function returnText(outcome: Outcome, isText: boolean, isByHand: boolean): strin
     default:
       return '{}';
   }
+}
+
+function answerOf({
+  canceled,
+  compact_revision: compactRevision,
+  header,
+  events,
+}: WatchResponse): WatchAnswer {
+  if (canceled)
+    return compactRevision > 0 ? { kind: 'compacted', compactRevision } : { kind: 'canceled', reason: '' };
+  const { revision } = header;
+  return events.length === 0 ? { kind: 'progress', revision } : { kind: 'events', revision, events };
 }
 
 /** The first revision that a watch asked for and has not heard of. */

@@ -15,6 +15,7 @@ import {
   etcdClient,
   type KeeperId,
   type Outcome,
+  type WatchAnswer,
 } from '../../core/client/api.ts';
 import type { CallId, ClientPorts, WaitId } from '../../core/client/calls.ts';
 import { Client, type ClientOptions } from '../../core/client/client.ts';
@@ -111,6 +112,9 @@ export class ClientActor implements ClientPorts {
   private wait = 0;
   /** What the client is to resume the script for; 0: nothing. */
   private waiting: WaitId = 0;
+  /** The last that its script asked of the client, and when. */
+  private asked: Wait | null = null;
+  private askedNs = 0;
   /** How often it reads an answer of its streams; 0: it reads at once. */
   takeEveryMs = 0;
   /** Counts changes of that. */
@@ -211,6 +215,8 @@ export class ClientActor implements ClientPorts {
       }
       if (wait.kind === 'signOut') this.process.recorder.user = null;
       this.waitsForText = wait.kind === 'call';
+      this.asked = wait;
+      this.askedNs = this.nowNs();
       const begun = this.process.client.begin(
         wait.kind === 'call' ? this.textRequest(wait['call'] as ClientRequest) : (wait as Effect),
       );
@@ -218,9 +224,23 @@ export class ClientActor implements ClientPorts {
         this.waiting = begun.wait;
         return;
       }
-      wait = (this.runner as ScriptRunner).resume(this.nowNs(), begun.answer);
+      wait = (this.runner as ScriptRunner).resume(this.nowNs(), this.handed(begun.answer));
     }
     this.finished = true;
+  }
+
+  private handed(answer: unknown): unknown {
+    const asked = this.asked as Effect;
+    if (asked.kind === 'watchNext')
+      this.process.recorder.onWatchRead(asked.watch, answer as WatchAnswer | null);
+    return answer;
+  }
+
+  /** Its script waits for longer than it has said that it would. */
+  get isOverdue(): boolean {
+    if (this.runner === null || this.waiting === 0) return false;
+    const { timeoutNs = Infinity } = this.asked as { readonly timeoutNs?: number };
+    return this.nowNs() > this.askedNs + Math.max(0, timeoutNs);
   }
 
   private textRequest(request: ClientRequest): Effect {
@@ -235,7 +255,7 @@ export class ClientActor implements ClientPorts {
       return;
     }
     this.waiting = 0;
-    const given = this.waitsForText ? resultOf(answer as Outcome) : answer;
+    const given = this.waitsForText ? resultOf(answer as Outcome) : this.handed(answer);
     this.goOn(this.runner.resume(this.nowNs(), given));
   }
 

@@ -10,6 +10,7 @@
  * What must happen in time is in liveness.ts.
  */
 import { type ByteString, emptyByteString } from '../../core/base/bytes.ts';
+import type { WatchAnswer } from '../../core/client/api.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import type { Backend } from '../../core/storage/backend/backend.ts';
 import { Buckets } from '../../core/storage/backend/bucket_names.ts';
@@ -23,10 +24,15 @@ export const conductGuarantees = {
     guarantee:
       'Nobody stands for election before it has applied every change of the members that it knows to be committed (etcd: pending configuration changes).',
   },
+  singleChanges: {
+    name: 'one change of the members at a time',
+    guarantee:
+      'A leader takes a change of the members into its log only when it has applied the one before (Raft thesis 4.1).',
+  },
   shownEntries: {
     name: 'followers go by what was sent',
     guarantee:
-      'A follower commits and acknowledges only entries that its leader has shown to be the leader’s own (Raft paper, figure 2: AppendEntries).',
+      'A follower commits and acknowledges only entries that its leader has shown to be the leader’s own, and a heartbeat commits only what was acknowledged (Raft paper, figure 2).',
   },
   logFirst: {
     name: 'the log comes first',
@@ -68,6 +74,11 @@ export const conductGuarantees = {
     guarantee:
       'On a new stream a client asks for the revision after the last that its watch heard of, and never for one before its start (etcd: Watch API, resumable).',
   },
+  handedOn: {
+    name: 'clients hand on what they heard',
+    guarantee:
+      'Who reads a watch gets each answer that came for it, once and in order, and no other (etcd: Watch API, ordered and reliable).',
+  },
   compactionRemoves: {
     name: 'compactions remove what they should',
     guarantee:
@@ -76,12 +87,12 @@ export const conductGuarantees = {
   duties: {
     name: 'nobody stands still without a reason',
     guarantee:
-      'As long as nothing stands in the way: a quorum has a leader, a leader without one steps down, transfers end, members apply, compact and catch up.',
+      'As long as nothing stands in the way: a quorum has a leader, a leader without one steps down, transfers end, members apply, compact and catch up, and a cluster that is well answers.',
   },
   housekeeping: {
     name: 'members keep house',
     guarantee:
-      'A member that is well commits its backend, takes snapshots and removes old files within the times and counts that it was given (etcd: --backend-batch-interval, --snapshot-count, --max-wals, --max-snapshots).',
+      'A member that is well commits its backend, takes snapshots, and removes old entries and files within the times and counts that it was given (etcd: --backend-batch-interval, --snapshot-count, --max-wals, --max-snapshots).',
   },
 } as const satisfies Record<string, Guarantee>;
 
@@ -104,6 +115,8 @@ interface Confirmations {
   readonly asked: { readonly read: string; readonly before: ByteString; readonly voters: Voters[] }[];
   /** By member: the newest number that it has answered. */
   readonly answered: Map<number, ByteString>;
+  /** By member: the last entry that it has acknowledged. */
+  readonly acknowledged: number[];
   /** When it last went on after a standstill: the newest number before, and who voted. */
   standstill: { readonly before: ByteString; readonly voters: Voters } | null;
 }
@@ -124,6 +137,8 @@ export class Conduct {
   private readonly confirmations = new Map<number, Confirmations>();
   /** By follower: the last entry that the leader of the newest term has sent or named to it. */
   private readonly shown: { readonly term: number; index: number }[] = [];
+  /** Who was asked by whom about which term, at a time when it had no leader to keep. */
+  private readonly mayAgree = new Set<string>();
   private newestTerm = 0;
   private newestLeader = 0;
   private electedNs = 0;
@@ -140,6 +155,29 @@ export class Conduct {
     if (unapplied === 0) return;
     const sentence = `${this.nameOf(member)} stands for election after term ${term}, but has not applied the change of the members at entry ${unapplied}, which is committed`;
     this.tell('appliedBeforeCampaign', sentence, [member]);
+  }
+
+  /** A leader appends a change of the members at `index`. `before`: the last one in its log; 0: none. */
+  onChange(leader: number, index: number, before: number, appliedIndex: number): void {
+    this.looked.singleChanges++;
+    if (before <= appliedIndex) return;
+    const sentence = `${this.nameOf(leader)} takes a change of the members as entry ${index}, and has not applied the one at entry ${before}`;
+    this.tell('singleChanges', sentence, [leader]);
+  }
+
+  /** A leader hears that a follower holds its log up to `index`. */
+  onAppendAnswer(leader: number, term: number, from: number, index: number): void {
+    const { acknowledged } = this.confirmationsOf(leader, term);
+    acknowledged[from] = Math.max(acknowledged[from] ?? 0, index);
+  }
+
+  /** A heartbeat names no entry that the follower could compare, and what it acknowledged in another term may be gone. */
+  onCommitTold(leader: number, term: number, to: number, commitIndex: number): void {
+    this.looked.shownEntries++;
+    const index = this.confirmationsOf(leader, term).acknowledged[to] ?? 0;
+    if (commitIndex <= index) return;
+    const sentence = `${this.nameOf(leader)} tells ${this.nameOf(to)} to commit entry ${commitIndex}, and in term ${term} that has acknowledged none beyond ${index}`;
+    this.tell('shownEntries', sentence, [leader]);
   }
 
   /** An append that ends at entry `index` has come to a follower. */
@@ -225,6 +263,19 @@ export class Conduct {
     this.tell('leaderStays', sentence, [member]);
   }
 
+  /** A member is asked whether it would vote. `heardNs` as above. */
+  onPreVoteAsked(member: number, candidate: number, term: number, heardNs: number): void {
+    if (heardNs >= leaderTrustedNs) this.mayAgree.add(`${member} ${candidate} ${term}`);
+  }
+
+  /** It says that it would. That waits for its disk, so what counts is how things were when it was asked. */
+  onPreVote(member: number, candidate: number, term: number): void {
+    this.looked.leaderStays++;
+    if (this.mayAgree.has(`${member} ${candidate} ${term}`)) return;
+    const sentence = `${this.nameOf(member)} would vote for ${this.nameOf(candidate)} in term ${term}, though it has just heard from its leader`;
+    this.tell('leaderStays', sentence, [member]);
+  }
+
   onLeader(member: number, term: number, nowNs: number): void {
     if (term <= this.newestTerm) return;
     this.newestTerm = term;
@@ -266,12 +317,27 @@ export class Conduct {
     this.tell('resumedWatches', sentence, []);
   }
 
+  /** What a script gets of a watch, and what is next of all that came for it. */
+  onHanded(client: number, watch: number, answer: WatchAnswer | null, owed: WatchAnswer | null): void {
+    this.looked.handedOn++;
+    const [given, next] = [answerText(answer), answerText(owed)];
+    if (given === next) return;
+    const sentence = `${this.nameOf(client)} reads ${given} from watch ${watch}, and what came next is ${next}`;
+    this.tell('handedOn', sentence, []);
+  }
+
   /** `untilNs`: how long a client counts on its lease; `renewedUntilNs`: how long it surely lasts. */
   onClaim(client: number, lease: bigint, untilNs: number, renewedUntilNs: number): void {
     this.looked.claimedLeases++;
     if (untilNs <= renewedUntilNs) return;
     const sentence = `${this.nameOf(client)} counts on lease ${lease} for ${Math.ceil((untilNs - renewedUntilNs) / nsPerMs)} ms longer than it surely lasts`;
     this.tell('claimedLeases', sentence, []);
+  }
+
+  /** It has saved a snapshot, and no follower needs the entry at `index`. */
+  onEntryKept(member: number, index: number, snapshotIndex: number): void {
+    const sentence = `${this.nameOf(member)} keeps entry ${index} in memory after its snapshot at entry ${snapshotIndex}`;
+    this.tell('housekeeping', sentence, [member]);
   }
 
   /** `left`: changes that are still stored, and that no read can reach since the compaction at `revision`. */
@@ -287,7 +353,14 @@ export class Conduct {
   private confirmationsOf(leader: number, term: number): Confirmations {
     let known = this.confirmations.get(leader);
     if (known === undefined || known.term !== term) {
-      known = { term, newest: emptyByteString, asked: [], answered: new Map(), standstill: null };
+      known = {
+        term,
+        newest: emptyByteString,
+        asked: [],
+        answered: new Map(),
+        acknowledged: [],
+        standstill: null,
+      };
       this.confirmations.set(leader, known);
     }
     return known;
@@ -325,6 +398,14 @@ export class Conduct {
     const sentence = `${this.nameOf(leader)} confirms a read of ${this.nameOf(to)}, and since it came nothing was heard from ${names.join(', ')}`;
     this.tell('confirmedReads', sentence, [leader]);
   }
+}
+
+function answerText(answer: WatchAnswer | null): string {
+  if (answer === null) return 'nothing';
+  if (answer.kind === 'canceled') return 'its end';
+  if (answer.kind === 'compacted') return `the compaction at revision ${answer.compactRevision}`;
+  if (answer.kind !== 'events') return `progress to revision ${answer.revision}`;
+  return `${answer.events.length} events up to revision ${answer.events.at(-1)?.kv.mod_revision}`;
 }
 
 /** Nobody if a quorum has answered a heartbeat newer than `before`; else the voters that have not. */

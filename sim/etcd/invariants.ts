@@ -12,13 +12,7 @@
  * What quorums really did is in quorums.ts, with its guarantees. The report shows all in the order of `invariantGuarantees`.
  */
 import { assert } from '../../core/base/assert.ts';
-import {
-  inflightMessagesMax,
-  nsPerMs,
-  unappliedEntriesMax,
-  watchChannelSlots,
-  watchControlSlots,
-} from '../../core/limits.ts';
+import { memberLimits, nsPerMs, unappliedEntriesMax } from '../../core/limits.ts';
 import type { Guarantee } from '../checkers/linearizability/report.ts';
 import { answerGuarantees, Answers } from './answers.ts';
 import { Conduct, conductGuarantees } from './conduct.ts';
@@ -462,6 +456,9 @@ export interface UpkeepGauges {
   readonly consistentIndex: number;
 }
 
+/** Those that the member was started with: a run may have drawn smaller ones than etcd's. */
+type Bounds = Readonly<Record<'inflightMessagesMax' | 'watchChannelSlots' | 'watchControlSlots', number>>;
+
 /** A hash of all that is readable at a revision, after a compaction. */
 interface RevisionHash {
   readonly revision: number;
@@ -498,6 +495,7 @@ class Upkeep {
   private readonly tell: Tell;
   private readonly looked: Record<UpkeepInvariant, number>;
   private readonly kept: readonly Kept[];
+  private lastHash: RevisionHash | null = null;
   /** The first hash of each revision after each compaction, and whose it is. */
   private readonly hashes = new Map<
     number,
@@ -531,7 +529,7 @@ class Upkeep {
   }
 
   /** After every input of a member. */
-  onGauges(member: number, gauges: UpkeepGauges): void {
+  onGauges(member: number, gauges: UpkeepGauges, bounds: Bounds = memberLimits): void {
     this.looked.boundedQueues++;
     this.looked.consistentIndex++;
     const kept = this.kept[member] as Kept;
@@ -539,12 +537,12 @@ class Upkeep {
     if (consistentIndex !== kept.consistentIndex)
       this.onConsistentIndex(member, consistentIndex, appliedIndex);
     const overfull =
-      gauges.inflightMessages > inflightMessagesMax ||
+      gauges.inflightMessages > bounds.inflightMessagesMax ||
       gauges.unappliedEntries > unappliedMax ||
-      gauges.watchAnswers > watchChannelSlots ||
-      gauges.watchControls > watchControlSlots ||
+      gauges.watchAnswers > bounds.watchChannelSlots ||
+      gauges.watchControls > bounds.watchControlSlots ||
       gauges.overdueNs > 0;
-    if (overfull && !kept.overfull) this.onOverfull(member, gauges);
+    if (overfull && !kept.overfull) this.onOverfull(member, gauges, bounds);
     kept.overfull = overfull;
   }
 
@@ -562,23 +560,34 @@ class Upkeep {
     kept.consistentIndex = consistentIndex;
   }
 
-  private onOverfull(member: number, gauges: UpkeepGauges): void {
+  private onOverfull(member: number, gauges: UpkeepGauges, bounds: Bounds): void {
     const { inflightMessages, unappliedEntries, watchAnswers, watchControls, overdueNs } = gauges;
     const queues: readonly (readonly [string, number, number])[] = [
-      ['appends to one follower without an answer', inflightMessages, inflightMessagesMax],
+      ['appends to one follower without an answer', inflightMessages, bounds.inflightMessagesMax],
       ['committed entries that are not applied', unappliedEntries, unappliedMax],
-      ['answers in the channel of a watch stream', watchAnswers, watchChannelSlots],
-      ["answers to a watch stream's requests", watchControls, watchControlSlots],
+      ['answers in the channel of a watch stream', watchAnswers, bounds.watchChannelSlots],
+      ["answers to a watch stream's requests", watchControls, bounds.watchControlSlots],
     ];
-    for (const [what, count, max] of queues) {
-      if (count <= max) continue;
-      this.tell('boundedQueues', `${this.nameOf(member)} has ${count} ${what}; the limit is ${max}`, [
-        member,
-      ]);
-    }
+    for (const [what, count, max] of queues) this.onBounded(member, what, count, max);
     if (overdueNs <= 0) return;
     const late = `${Math.round(overdueNs / nsPerMs)} ms after its time was over`;
     this.tell('boundedQueues', `on ${this.nameOf(member)} a proposal or read still waited ${late}`, [member]);
+  }
+
+  /** An append of several entries: a single one may have any size. */
+  onAppendSent(member: number, bytes: number, bytesMax: number): void {
+    this.onBounded(member, 'bytes in one append', bytes, bytesMax);
+  }
+
+  onSnapshotSent(member: number, underWay: number, max: number): void {
+    this.onBounded(member, 'snapshots on their way', underWay, max);
+  }
+
+  private onBounded(member: number, what: string, count: number, max: number): void {
+    if (count > max)
+      this.tell('boundedQueues', `${this.nameOf(member)} has ${count} ${what}; the limit is ${max}`, [
+        member,
+      ]);
   }
 
   // --- revisions
@@ -611,6 +620,13 @@ class Upkeep {
   /** A member hashed all that is readable at a revision. */
   onHash(member: number, { revision, compactRevision, hash }: RevisionHash): void {
     this.looked.equalHashes++;
+    const last = this.lastHash;
+    this.lastHash = { revision, compactRevision, hash };
+    // Each revision has a change. A hash that misses it would call any two stores equal.
+    if (last?.hash === hash && last.revision !== revision && last.compactRevision === compactRevision) {
+      const sentence = `${this.nameOf(member)} gave revision ${revision} the hash of revision ${last.revision}`;
+      this.tell('equalHashes', sentence, [member]);
+    }
     let ofRevision = this.hashes.get(revision);
     if (ofRevision === undefined) this.hashes.set(revision, (ofRevision = new Map()));
     const known = ofRevision.get(compactRevision);

@@ -9,8 +9,12 @@
  *
  *     0 s  n2 is behind n1     1 s  n2's disk stands still     3 s  it goes on     13 s  n2 is where it was: broken (10 s)
  *
+ * A timeout is never a false answer, so no history objects to a member that leaves some requests lying. But when nothing at all has gone wrong
+ * for a while (`Calm`), a request that comes is answered at once.
+ *
  * Chores are duties that concern a member alone, and that no client misses before a disk is full or a start takes an hour.
  */
+import { type ClientRequest, isAuthRequest } from '../../core/api/rpcs.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { MessageType } from '../../core/raft/message.ts';
 import { snapDirectory, walDirectory } from '../../core/server/boot.ts';
@@ -19,6 +23,7 @@ import { parseSnapName } from '../../core/storage/snap/snapshotter.ts';
 import { parseSegmentName } from '../../core/storage/wal/record.ts';
 import { argument, Kind } from '../trace/kinds.ts';
 import { defaultDiskLatency, faultSettings } from '../world/disk/faults.ts';
+import { defaultLinks } from '../world/network.ts';
 import type { Cluster } from './cluster.ts';
 import type { MemberProcess } from './process.ts';
 
@@ -284,7 +289,76 @@ const duties: readonly Duty[] = [
           `n${number} knows ${member?.commitIndex} entries to be committed, and its leader knows more`,
       ),
   },
+  {
+    // Less than a lost read takes to be asked again.
+    withinMs: 300,
+    owed: (trouble) =>
+      trouble.well.flatMap(({ number, openRequests }) => {
+        for (const { envelope, cameNs } of openRequests.values()) {
+          if (cameNs < trouble.calmFromNs || !isPrompt(envelope.request, trouble)) continue;
+          const what = envelope.request.kind.replaceAll('_', ' ');
+          return [`n${number} leaves the ${what} of call ${envelope.operation} unanswered, and all is well`];
+        }
+        return [];
+      }),
+  },
+  {
+    withinMs: 300,
+    owed: ({ cluster }) =>
+      cluster.clients
+        .filter(({ isOverdue }) => isOverdue)
+        .map(({ number }) => `c${number} waits on, though its time is up`),
+  },
 ];
+
+/**
+ * Not what waits for other work (a compaction, a transfer of the lead, the revoke of a lease that has run out), or is dropped while that goes on
+ * (a change of the members).
+ */
+function isPrompt(request: ClientRequest, { leaders: [leader] }: Trouble): boolean {
+  if (request.kind === 'lease_keep_alive' && leader !== undefined) {
+    const left = leader.member?.state?.lessor.timeToLive(
+      request.lease_keep_alive.ID,
+      leader.clock.nowNs(),
+      false,
+    );
+    return left?.kind !== 'alive' || left.ttl > 0;
+  }
+  return isAuthRequest(request) || /^(?:put|range|txn|delete_range|lease_)/.test(request.kind);
+}
+
+/** What was lost before is sent again, and given up, within this time. */
+const settleNs = 1000 * nsPerMs;
+
+/** Since when nothing has gone wrong: between two looks by the trace, at each of them by the world. */
+class Calm {
+  private sinceNs = 0;
+  private rows = 0;
+  private commitIndex = 0;
+
+  /** Returns from when on requests have met no trouble. */
+  look({ world, members, processes }: Cluster, trouble: Trouble): number {
+    const { trace, scheduler } = world;
+    const kinds = trace.kinds.subarray(this.rows, trace.length);
+    const [leader] = trouble.leaders;
+    const keepsUp = ({ member, disk }: MemberProcess): boolean =>
+      member?.leader === leader?.number &&
+      (member?.appliedIndex ?? 0) >= this.commitIndex &&
+      disk.busyUntilNs < scheduler.nowNs + lookEveryNs;
+    const isCalm =
+      trouble.well.length === members.length &&
+      leader?.member?.transferee === 0 &&
+      trouble.well.every(keepsUp) &&
+      world.network.hasParameters(defaultLinks) &&
+      ![Kind.intervene, Kind.drop, Kind.role].some((kind) => kinds.includes(kind)) &&
+      trouble.isNetworkWell &&
+      processes.every((one) => processes.every((other) => trouble.reach(one.number, other.number)));
+    if (!isCalm) this.sinceNs = scheduler.nowNs;
+    this.rows = trace.length;
+    this.commitIndex = leader?.member?.commitIndex ?? 0;
+    return this.sinceNs + settleNs;
+  }
+}
 
 export class Duties {
   /** When to look next. */
@@ -292,6 +366,7 @@ export class Duties {
   private readonly cluster: Cluster;
   private sinceNs = new Map<string, number>();
   private readonly chores: Chores;
+  private readonly calm = new Calm();
 
   constructor(cluster: Cluster) {
     this.cluster = cluster;
@@ -303,6 +378,7 @@ export class Duties {
     const { invariants } = this.cluster.world;
     invariants.looked.duties++;
     const trouble = new Trouble(this.cluster);
+    trouble.calmFromNs = this.calm.look(this.cluster, trouble);
     if (nowNs >= this.chores.nextNs) this.chores.look(nowNs, trouble.well);
     const before = this.sinceNs;
     this.sinceNs = new Map();
@@ -411,7 +487,9 @@ class Trouble {
   readonly leaders: readonly MemberProcess[];
   /** Members that run, on a usual disk and a right clock. */
   readonly well: readonly MemberProcess[];
-  private readonly cluster: Cluster;
+  /** What has come since then has met no trouble. */
+  calmFromNs = Infinity;
+  readonly cluster: Cluster;
   private readonly voters: readonly number[];
 
   constructor(cluster: Cluster) {
@@ -455,7 +533,7 @@ class Trouble {
   }
 
   /** Links are as on a good network. */
-  private get isNetworkWell(): boolean {
+  get isNetworkWell(): boolean {
     const { world, interventions } = this.cluster;
     const { network, scheduler } = world;
     return (
@@ -465,7 +543,7 @@ class Trouble {
     );
   }
 
-  private reach(one: number, other: number): boolean {
+  reach(one: number, other: number): boolean {
     const { network } = this.cluster.world;
     return !network.isDisturbed(one, other) && !network.isDisturbed(other, one);
   }

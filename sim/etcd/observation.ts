@@ -8,6 +8,7 @@
 import { AssertionError } from '../../core/base/assert.ts';
 import { crc32c } from '../../core/base/bytes.ts';
 import type { BugSwitches } from '../../core/bugs.ts';
+import { nsPerMs } from '../../core/limits.ts';
 import { noFailpoint } from '../../core/ports.ts';
 import { type Entry, EntryType, SharedByEntry } from '../../core/raft/entry.ts';
 import type { Configuration } from '../../core/raft/membership.ts';
@@ -38,6 +39,9 @@ const entryHashes = new SharedByEntry(({ type, data }) => crc32c(type, data));
 
 /** Which of a run's moments of each kind. */
 const rehearsedMoments = [1, 2, 5, 12];
+
+/** What a clock that was wrong for a while may have lost. */
+const clockSlackMs = 10_000;
 
 /** How many syncs a machine's disk has ended, well or not. */
 export interface SyncsDone {
@@ -82,6 +86,10 @@ export class Observation implements MemberObserver {
   private readonly process: WatchedProcess;
   private readonly seen: Seen = { role: 'follower', term: 0, leader: 0, vote: 0, commitIndex: 0 };
   private appendedIndex = 0;
+  /** Indexes of the changes of the members in its log, ascending. */
+  private changes: number[] = [];
+  private snapshotsUnderWay = 0;
+  private snapshotReportedNs = -Infinity;
   private readonly gauges: Gauges = emptyGauges();
   private configuration: Configuration | null = null;
   /** The newest entry that a client was answered for in the input that is handled now. */
@@ -123,6 +131,7 @@ export class Observation implements MemberObserver {
     const first = entries[0];
     if (first === undefined) return;
     let hasChange = false;
+    while ((this.changes.at(-1) ?? 0) >= first.index) this.changes.pop();
     let before = previousTerm;
     let bytes = 0;
     for (const entry of entries) {
@@ -130,7 +139,9 @@ export class Observation implements MemberObserver {
       world.invariants.logs.onAppend(process.number, entry.index, entry.term);
       before = entry.term;
       bytes += entry.data.length;
-      hasChange ||= entry.type !== EntryType.normal;
+      if (entry.type === EntryType.normal) continue;
+      hasChange = true;
+      this.onChange(entry);
     }
     world.invariants.logs.onAppended(process.number);
     // At its first start a member adds the first ones itself.
@@ -139,6 +150,37 @@ export class Observation implements MemberObserver {
       world.facts.truncatedEntries += this.appendedIndex - first.index + 1;
     this.appendedIndex = first.index + entries.length - 1;
     world.trace.add(kindAppend, process.number, process.cause, first.index, entries.length, before, bytes);
+  }
+
+  private onChange({ index, term }: Entry): void {
+    const { member, number } = this.process;
+    if (member?.role === 'leader' && member.term === term)
+      this.world.invariants.conduct.onChange(number, index, this.changes.at(-1) ?? 0, member.appliedIndex);
+    this.changes.push(index);
+  }
+
+  onSnapshotSent(): void {
+    const { number, config } = this.process;
+    const { upkeep } = this.world.invariants;
+    upkeep.onSnapshotSent(number, ++this.snapshotsUnderWay, config.snapshotsInFlightMax);
+  }
+
+  /** It hears whether one that it sent has arrived. */
+  onSnapshotReported(): void {
+    this.snapshotsUnderWay--;
+    this.snapshotReportedNs = this.world.scheduler.nowNs;
+  }
+
+  /** After a snapshot the log is cut, unless a follower that was sent one may need it. */
+  private looksAtLog(member: Member): void {
+    const { number, config, clock } = this.process;
+    const { invariants, scheduler } = this.world;
+    const keptNs = (config.releaseDelayAfterSnapshotMs + clockSlackMs) * nsPerMs;
+    if (this.snapshotsUnderWay > 0 || scheduler.nowNs - this.snapshotReportedNs < keptNs || !clock.isTrue)
+      return;
+    const old = this.snapshotIndex - config.catchUpEntries - 1;
+    if (old >= 1 && member.termAt(old) !== inSnapshot)
+      invariants.conduct.onEntryKept(number, old, this.snapshotIndex);
   }
 
   onApply(entry: Entry, revision: number, digest: number): void {
@@ -181,6 +223,7 @@ export class Observation implements MemberObserver {
     this.snapshotIndex = index;
     this.snapshotMoment = 'has installed a snapshot';
     this.appendedIndex = index;
+    this.changes = [];
     process.appliedRevision = revision;
     world.invariants.onInstalled(process.number, index, digest);
     world.invariants.logs.onInstalled(process.number, index);
@@ -209,6 +252,7 @@ export class Observation implements MemberObserver {
     this.appendedIndex = firstIndex + entries.length - 1;
     this.snapshotIndex = facts.snapshotIndex;
     this.hasFoundLog = this.appendedIndex > 0;
+    this.changes = entries.filter(({ type }) => type !== EntryType.normal).map(({ index }) => index);
     const { number, member } = process;
     let before = facts.snapshotTerm;
     for (const entry of entries) {
@@ -296,6 +340,7 @@ export class Observation implements MemberObserver {
       if (isLeading) this.quorum(before, commitIndex, commitTerm);
       world.trace.add(kindCommit, process.number, process.cause, commitIndex, commitTerm);
     }
+    if (this.snapshotMoment === 'has saved a snapshot') this.looksAtLog(member);
     if (this.snapshotMoment !== null) this.rehearse(member, this.snapshotMoment);
     if (this.acknowledgedIndex === 0) return;
     this.quorum(before, this.acknowledgedIndex, this.acknowledgedTerm);
@@ -331,7 +376,7 @@ export class Observation implements MemberObserver {
   private measured(member: Member): void {
     const { gauges, process, world } = this;
     this.configuration = gauges.configuration;
-    world.invariants.upkeep.onGauges(process.number, gauges);
+    world.invariants.upkeep.onGauges(process.number, gauges, process.config);
     const { compactRevision, finishedCompactRevision } = gauges;
     const isPlanned = compactRevision !== this.compactRevision;
     const isDone = finishedCompactRevision !== this.finishedCompactRevision;

@@ -71,7 +71,11 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   readonly config: MemberConfig;
   private readonly electionRandom: RandomStream;
   private observation: Observation;
-  private openRequests = new Map<RequestId, RequestEnvelope>();
+  /** What it was asked and has not answered, oldest first. */
+  readonly openRequests = new Map<
+    RequestId,
+    { readonly envelope: RequestEnvelope; readonly cameNs: number }
+  >();
   /** With their number among all of the run. */
   private readonly openV2Calls = new Map<RequestId, { readonly call: number; readonly bytes: number }>();
   private nextRequest = 1;
@@ -132,7 +136,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.booting = false;
     this.cause = this.world.trace.add(Kind.boot, this.number, -1, this.incarnation);
     this.observation = new Observation(this.world, this);
-    this.openRequests = new Map();
+    this.openRequests.clear();
     this.startedWith = this.bugs;
     const ports: EtcdPorts = {
       clock: this.clock,
@@ -242,7 +246,10 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     const isHeard = to === this.number && state?.membership.get(from) !== undefined;
     if (isFromLeader && isHeard) this.heardNs = this.world.scheduler.nowNs;
     if (type === MessageType.app) conduct.onShown(this.number, term, message.index + message.entries.length);
+    if (type === MessageType.preVote) conduct.onPreVoteAsked(this.number, from, term, this.unledNs());
     if (role !== 'leader') return;
+    if (type === MessageType.appResp && term === ownTerm && !messageReject(message))
+      conduct.onAppendAnswer(this.number, term, from, messageIndex(message));
     if (type === MessageType.appResp || type === MessageType.heartbeatResp)
       this.answeredNs = this.world.scheduler.nowNs;
     const voters = this.requireMember().configuration;
@@ -253,6 +260,13 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       conduct.onHeartbeatAnswer(this.number, ownTerm, from, message.context, voters);
   }
 
+  /** For how long it has not heard from its leader; Infinity if it follows none, or can't tell the time. */
+  private unledNs(): number {
+    const { role, leader } = this.requireMember();
+    const isLed = role === 'follower' && leader !== 0 && this.clock.isTrue;
+    return isLed ? this.world.scheduler.nowNs - this.heardNs : Infinity;
+  }
+
   snapshot(message: Message, database: Uint8Array, cause: number): void {
     const arrived: ArrivedSnapshot = { message, database };
     this.handle(Input.snapshot, cause, 0, arrived);
@@ -261,6 +275,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   snapshotSent(to: number, incarnation: number, delivered: boolean): void {
     if (incarnation !== this.incarnation || this.member === null) return;
     if (this.defer(Ev.snapshotSent, to, incarnation, delivered)) return;
+    this.observation.onSnapshotReported();
     this.handle(Input.snapshotSent, -1, to, delivered);
   }
 
@@ -287,7 +302,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   request(envelope: RequestEnvelope, cause: number): void {
     const id = requestId(this.nextRequest++);
-    this.openRequests.set(id, envelope);
+    this.openRequests.set(id, { envelope, cameNs: this.world.scheduler.nowNs });
     this.handle(Input.request, cause, id, envelope);
   }
 
@@ -369,6 +384,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   sendSnapshot(_to: NodeId, message: Message, database: Uint8Array): void {
+    this.observation.onSnapshotSent();
     this.transport.sendSnapshot(this.number, this.cause, this.incarnation, message, database);
     this.world.onMoment('snapshotSent', this.number);
   }
@@ -389,6 +405,14 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       invariants.onPromisedVote(this.number, message.term, this.number);
     } else if (message.type === MessageType.heartbeat) {
       invariants.conduct.onHeartbeat(this.number, message.term, message.context);
+      invariants.conduct.onCommitTold(this.number, message.term, message.to, message.commit);
+    } else if (message.type === MessageType.app) {
+      if (message.entries.length > 1) {
+        const bytes = message.entries.reduce((sum, { data }) => sum + data.length, 0);
+        invariants.upkeep.onAppendSent(this.number, bytes, this.config.messageBytesMax);
+      }
+    } else if (message.type === MessageType.preVoteResp && !messageReject(message)) {
+      invariants.conduct.onPreVote(this.number, message.to, message.term);
     } else if (message.type === MessageType.readIndexResp) {
       const voters = this.requireMember().configuration;
       const { term, to, context } = message;
@@ -425,7 +449,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   respond(request: RequestId, response: ClientResponse): void {
     if (response.kind === 'lease_keep_alive' && response.lease_keep_alive.TTL > 0) this.renewed();
-    const envelope = this.openRequests.get(request);
+    const envelope = this.openRequests.get(request)?.envelope;
     if (envelope === undefined) return this.faces?.answers.respond(request, response);
     this.openRequests.delete(request);
     const at = this.answering();

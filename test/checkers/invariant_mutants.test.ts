@@ -119,6 +119,8 @@ function conduct({ conduct: told, answers }: Invariants, { member, term, wrong }
   const less = [{ snapshotIndex: 4 }, { lastIndex: 6 }, { consistentIndex: 5 }][term - 1];
   const lost = less === undefined ? 'no log' : { ...owed, ...less };
   told.onRehearsed(member, 'has stopped', owed, wrong === 'bootableDisk' ? lost : { ...owed, lastIndex: 8 });
+  told.onChange(member, 9, 7, wrong === 'singleChanges' ? 6 : 7);
+  told.onHanded(4, 1, wrong === 'handedOn' ? { kind: 'progress', revision: 7 } : null, null);
   told.onResumed(4, 1, wrong === 'resumedWatches' ? 6 : 7, 7);
   answers.onRefusal(member, 'put', 'corrupt cluster', wrong !== 'neededRefusals');
   answers.onTold(member, 'leases', wrong === 'ownState' ? '7' : '7, 9', '7, 9');
@@ -245,6 +247,8 @@ const mutants: Readonly<
   compactionRemoves: one('conduct', (each) => [{ ...each, wrong: 'compactionRemoves' }]),
   syncedStart: one('conduct', (each) => [{ ...each, wrong: 'syncedStart' }]),
   bootableDisk: one('conduct', (each) => [{ ...each, wrong: 'bootableDisk' }]),
+  singleChanges: one('conduct', (each) => [{ ...each, wrong: 'singleChanges' }]),
+  handedOn: one('conduct', (each) => [{ ...each, wrong: 'handedOn' }]),
   resumedWatches: one('conduct', (each) => [{ ...each, wrong: 'resumedWatches' }]),
   neededRefusals: one('conduct', (each) => [{ ...each, wrong: 'neededRefusals' }]),
   ownState: one('conduct', (each) => [{ ...each, wrong: 'ownState' }]),

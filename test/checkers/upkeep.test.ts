@@ -120,3 +120,16 @@ describe('compaction removes nothing readable', () => {
     expect(told).toEqual([]);
   });
 });
+
+it('a run’s own bounds count, not etcd’s', () => {
+  const bounds = { inflightMessagesMax: 3, watchChannelSlots: 1, watchControlSlots: 1 };
+  const told = found(({ upkeep }) => upkeep.onGauges(1, { ...calm, inflightMessages: 4 }, bounds));
+  expect(JSON.stringify(told)).toContain('the limit is 3');
+});
+
+it('two revisions with one hash are told', () => {
+  const told = found(({ upkeep }) => {
+    for (const revision of [5, 6]) upkeep.onHash(1, { revision, compactRevision: 2, hash: 7 });
+  });
+  expect(JSON.stringify(told)).toContain('n1 gave revision 6 the hash of revision 5');
+});

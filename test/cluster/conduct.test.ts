@@ -4,6 +4,7 @@ import { fromText } from '../../core/base/bytes.ts';
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import { Watches } from '../../core/client/watches.ts';
 import type { Disk } from '../../core/ports.ts';
+import { MemoryStorage } from '../../core/raft/log.ts';
 import { RaftLoop } from '../../core/server/raft_loop.ts';
 import { ClientRequests } from '../../core/server/requests.ts';
 import { Running } from '../../core/server/running.ts';
@@ -200,6 +201,42 @@ describe('a mistake that has done no harm yet', () => {
     const sentences = found(9, { member });
     expect(sentences).toMatch(/housekeeping: .* keeps the log file/);
     expect(sentences).toMatch(/housekeeping: .* keeps the snapshot/);
+  });
+
+  it('a log that is not cut after a snapshot', () => {
+    vi.spyOn(MemoryStorage.prototype, 'compact').mockImplementation(nothing as never);
+    expect(found(3, { member: { snapshotCount: 5, catchUpEntries: 2 } })).toMatch(
+      /^housekeeping: n1 keeps entry \d+ in memory after its snapshot/,
+    );
+  });
+
+  it('a request that is left lying while all is well', () => {
+    const requests = ClientRequests.prototype as unknown as { route(): unknown };
+    vi.spyOn(requests, 'route').mockImplementation(nothing);
+    expect(found(7, {})).toMatch(/^duties: for 0.3 s n1 leaves the put of call \d+ unanswered/);
+  });
+
+  describe('of a client', () => {
+    const workload: Scenario['workload'] = function* (client) {
+      const watch = yield* client.etcd.watch({ key: fromText('a') });
+      for (;;) {
+        yield* client.put('a', 'b');
+        for (let i = 0; i < 2; i++) yield* watch.next(100);
+      }
+    };
+
+    it('that tells of an end that did not come', () => {
+      expect(found(4, { workload })).toBe('');
+      vi.spyOn(Watches.prototype, 'next').mockImplementationOnce(() => ({ kind: 'canceled', reason: '' }));
+      expect(found(4, { workload })).toMatch(
+        /^handedOn: c1 reads its end from watch 1, and what came next is/,
+      );
+    });
+
+    it('whose wait has no end', () => {
+      vi.spyOn(Watches.prototype, 'onWaitTimeout').mockImplementation(nothing);
+      expect(found(4, { workload })).toMatch(/^duties: for 0.3 s c1 waits on, though its time is up/);
+    });
   });
 
   it('a refusal without its reason', () => {

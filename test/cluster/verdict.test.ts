@@ -40,11 +40,13 @@ describe('the verdict', () => {
     const unseen = Object.entries(cluster.world.invariants.looked).filter(([, times]) => times === 0);
     // Nobody restarts or takes a snapshot, clients only read and write, and duties and chores are asked for by whoever runs a scenario.
     expect(unseen.map(([name]) => name)).toEqual([
+      'singleChanges',
       'syncedStart',
       'bootableDisk',
       'leadersRenew',
       'claimedLeases',
       'resumedWatches',
+      'handedOn',
       'duties',
       'housekeeping',
       'ownState',
