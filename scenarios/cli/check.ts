@@ -28,6 +28,7 @@ import {
 } from '../../sim/checkers/judge.ts';
 import type { Budget } from '../../sim/checkers/linearizability/model.ts';
 import { pictureSvg } from '../../sim/checkers/transactions/levels.ts';
+import { type KeyOrder, keyOrders } from '../../sim/checkers/transactions/versions.ts';
 import { encodeRunFile } from '../../sim/trace/codec.ts';
 import { inSeconds } from '../../sim/trace/moment_text.ts';
 import { findScenario } from '../catalogue.ts';
@@ -54,7 +55,7 @@ const memoryDefaultMb = 1000;
 const memoryMaxMb = 1_000_000;
 
 export const check: Command = {
-  help: `usage: detcd check FILE... [--model NAME] [--time T] [--memory MB] [--explain] [--html OUT] [--json]
+  help: `usage: detcd check FILE... [--model NAME] [--keys ORDER] [--time T] [--memory MB] [--explain] [--html OUT] [--json]
        detcd check --determinism SCENARIO [--seed N] [--members N] [--clients N] [--duration T] [--bug ID] [--json]
 
 Judges histories that were recorded of an etcd, or of another store: one line for each file, and a total. Reads detcd's JSON
@@ -64,6 +65,8 @@ FILE may be packed with gzip; - is the standard input. If one can't be judged, t
 
   --model NAME      what to judge a history as (default: what suits the file):
 ${wrapped(modelNames.join(', '), ' '.repeat(20))}
+  --keys ORDER      of transactions on registers: assume that each key by itself is linearizable or sequential, or only that
+                    writes follow reads (wfr), as Elle's :linearizable-keys?, :sequential-keys? and :wfr-keys? do
   --time T          for each file, as 30s or 5m; then what is not decided is undecided (default: 10s)
   --memory MB       that a search may take, about (default: ${memoryDefaultMb})
   --explain         tell of each violation why no order explains it
@@ -93,6 +96,7 @@ exit codes: 0 all linearizable (all the same), 1 not, 3 undecided, 2 a mistake o
 
 const historyFlags = {
   model: { type: 'string' },
+  keys: { type: 'string' },
   time: { type: 'string' },
   memory: { type: 'string' },
   explain: { type: 'boolean' },
@@ -124,14 +128,15 @@ function checkFiles(parsed: Parsed): number {
     throw new UsageError(`detcd check: ${first} is a scenario: say what to check: --determinism.`);
   }
   const model = modelNamed(flagText(parsed, 'model'));
+  const keys = keyOrderNamed(flagText(parsed, 'keys'));
+  const asked = { ...(model === undefined ? {} : { model }), ...(keys === undefined ? {} : { keys }) };
   const style = styleFor(process.stdout);
   const json = parsed.values['json'] === true;
   const page = flagText(parsed, 'html');
   const checked: CheckedFile[] = [];
   const refused: RefusedFile[] = [];
   const results = files.map((file) => {
-    const budget = budgetOf(parsed);
-    const each = checkFile(file, model === undefined ? budget : { ...budget, model });
+    const each = checkFile(file, { ...budgetOf(parsed), ...asked });
     if ('error' in each) {
       printError(`${each.error}\n`);
       refused.push(each);
@@ -172,6 +177,13 @@ function modelNamed(name: string | undefined): string | undefined {
   if (model === undefined)
     throw new UsageError(`--model: there is no model "${name}". Known: ${modelNames.join(', ')}.`);
   return model;
+}
+
+function keyOrderNamed(name: string | undefined): KeyOrder | undefined {
+  const order = keyOrders.find((known) => known === name);
+  if (order === undefined && name !== undefined)
+    throw new UsageError(`--keys: there is no order "${name}". Known: ${keyOrders.join(', ')}.`);
+  return order;
 }
 
 const marks = {

@@ -27,6 +27,7 @@ export {
   stackModel,
 } from './objects/models.ts';
 export { judgeTransactions, pictureSvg, type TransactionReport } from './transactions/levels.ts';
+export type { KeyOrder } from './transactions/versions.ts';
 
 const usualStepsMax = 10_000_000;
 

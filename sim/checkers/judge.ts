@@ -54,6 +54,7 @@ import { checkSessions, sessionGuarantees } from './sessions.ts';
 import { PackedHistory } from './store/packed_history.ts';
 import { checkWholeStore } from './store/without_revisions.ts';
 import { checkLevel, levelNames, type Picture } from './transactions/levels.ts';
+import type { KeyOrder } from './transactions/versions.ts';
 import { v2Recipes } from './v2/form.ts';
 
 /**
@@ -180,6 +181,8 @@ interface JudgedViolation {
 export interface JudgeOptions extends Budget {
   /** The model that suits the history unless told. */
   readonly model?: string;
+  /** Of transactions on registers: the order that each key is assumed to keep by itself, whatever the level. */
+  readonly keys?: KeyOrder;
 }
 
 /** A history can't be judged: it does not fit the model, or there is nothing in it. */
@@ -217,13 +220,14 @@ function readable(text: string): string {
 }
 
 function judgeByForm(recorded: Recorded, options: JudgeOptions): Judgement {
-  const { model, ...budget } = options;
+  const { model, keys, ...budget } = options;
+  if ('jepsen' in recorded) return judgeJepsen(recorded, options);
+  refuseKeys(keys);
   if ('recipe' in recorded) {
     const { form, recipe } = recorded;
     suits(recorded, model, [recipe.form.recipe]);
     return judgeRecipe(form, recipe, budget);
   }
-  if ('jepsen' in recorded) return judgeJepsen(recorded, options);
   suits(recorded, model, ['store', 'registers', 'sessions']);
   const { packed } = recorded;
   if (packed !== undefined && (model ?? 'store') === 'store')
@@ -257,7 +261,13 @@ function judgeJepsen(recorded: Recorded & { jepsen: JepsenHistory }, options: Ju
   const count = jepsen.operations.length;
   const budget = { ...options, time: lineOfLog, isTimeless: !jepsen.hasTime };
   if (levels.includes(model))
-    return judgeByLevel(form, transactionsOf(jepsen), levelNames[levels.indexOf(model)] as string);
+    return judgeByLevel(
+      form,
+      transactionsOf(jepsen),
+      levelNames[levels.indexOf(model)] as string,
+      options.keys,
+    );
+  refuseKeys(options.keys);
   if (model === 'texts') return byKeys(form, model, count, checkTextStore(textsOf(jepsen), budget));
   if (model === 'registers') return byKeys(form, model, count, judgeRegisters(jepsen, budget));
   const judge = (calls: readonly ObjectOperation[]): LinearizabilityReport =>
@@ -304,8 +314,14 @@ function judgeByLevel(
   form: Recorded['form'],
   transactions: readonly Transaction[],
   level: string,
+  keys: KeyOrder | undefined,
 ): Judgement {
-  const { check, violations } = checkLevel(transactions, level, lineOfLog);
+  if (
+    keys !== undefined &&
+    transactions.some(({ input }) => input.steps.some(({ kind }) => kind === 'append'))
+  )
+    refuseKeys(keys);
+  const { check, violations } = checkLevel(transactions, level, lineOfLog, keys);
   const verdict = violations.length > 0 ? 'violation' : 'linearizable';
   const judged = violations.map((each) => ({ check: check.name, ...each }));
   return {
@@ -333,6 +349,11 @@ function judgeSessions(form: Recorded['form'], { operations }: EtcdHistory): Jud
 function suits({ form }: Recorded, model: string | undefined, possible: readonly string[]): void {
   if (model === undefined || possible.includes(model)) return;
   throw new JudgeError(`--model ${model}: ${form} can only be judged as ${possible.join(' or ')}`);
+}
+
+function refuseKeys(keys: KeyOrder | undefined): void {
+  if (keys !== undefined)
+    throw new JudgeError(`--keys ${keys}: only for transactions on registers, judged by an isolation level`);
 }
 
 function byKeys(

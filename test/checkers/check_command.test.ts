@@ -87,6 +87,27 @@ describe('detcd check FILE...', () => {
     expect(all.out).toMatch(/3 files: 2 linearizable, 1 not, 0 undecided\n$/);
   });
 
+  it('assumes of keys what it is told', () => {
+    const events = ['[:w :x 1]', '[:r :x 2]', '[:r :x 1]'].flatMap((step) =>
+      ['invoke', 'ok'].map((type) => `{:process 0, :type :${type}, :f :txn, :value [${step}]}`),
+    );
+    writeFileSync(file('back.edn'), events.join('\n'));
+    const told = (name: string, keys: string): unknown => detcdHere('check', file(name), '--keys', keys);
+    expect(told('back.edn', 'wfr')).toMatchObject({ code: 0 });
+    expect(told('back.edn', 'linearizable')).toMatchObject({
+      code: 1,
+      out: expect.stringContaining('cyclic versions'),
+    });
+    expect(told('back.edn', 'causal')).toMatchObject({
+      code: 2,
+      err: expect.stringContaining('Known: wfr,'),
+    });
+    expect(told('good.jsonl', 'wfr')).toMatchObject({
+      code: 2,
+      err: expect.stringContaining('only for transactions'),
+    });
+  });
+
   it('answers 3 where it can not tell', () => {
     const operations = good.map((each) =>
       each.outcome.status === 'ok' && each.input.kind === 'txn' && each.outcome.output.kind === 'txn'

@@ -219,6 +219,37 @@ function stronglyConnected(nodes: number, ends: readonly number[]): Int32Array {
   return component;
 }
 
+/** Of edges between any things, none from one to itself: the shortest way round from the first that is on one. Null: there is none. */
+export function roundOf<Edge extends { readonly from: unknown; readonly to: unknown }>(
+  all: readonly Edge[],
+): Edge[] | null {
+  const nodes = new Map<unknown, number>();
+  const ends = all.flatMap(({ from, to }) =>
+    [from, to].map((each) => nodes.get(each) ?? nodes.set(each, nodes.size).size - 1),
+  );
+  const component = stronglyConnected(nodes.size, ends);
+  const [sourceOf, targetOf] = [
+    (edge: number) => ends[2 * edge] as number,
+    (edge: number) => ends[2 * edge + 1] as number,
+  ];
+  const inner = [...all.keys()].filter((edge) => component[sourceOf(edge)] === component[targetOf(edge)]);
+  if (inner.length === 0) return null;
+  const home = sourceOf(inner[0] as number);
+  const { start, edges } = grouped(nodes.size, inner, sourceOf);
+  const reachedBy = new Map<number, number>();
+  const queue = [home];
+  for (const node of queue)
+    for (const edge of edges.subarray(start[node], start[node + 1])) {
+      if (reachedBy.has(targetOf(edge))) continue;
+      reachedBy.set(targetOf(edge), edge);
+      queue.push(targetOf(edge));
+    }
+  const round = [reachedBy.get(home) as number];
+  for (let node; (node = sourceOf(round.at(-1) as number)) !== home;)
+    round.push(reachedBy.get(node) as number);
+  return round.reverse().map((edge) => all[edge] as Edge);
+}
+
 /** Walks from where an edge ends to where it begins: breadth first, so that the first way round is the shortest. */
 class Search {
   /** Edges looked at. */

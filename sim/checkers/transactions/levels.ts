@@ -16,7 +16,7 @@ import { countText, type HistoryCheck, plural, type TimeText } from '../lineariz
 import { Cycles, type Link, type Rule } from './cycles.ts';
 import type { Step, Transaction, Value } from '../history/operation.ts';
 import { concluded, Dependencies, presumed, process, realtime, rw, wr, ww } from './dependencies.ts';
-import { keyText, type Misread, nameOf, textOf, Versions } from './versions.ts';
+import { type KeyOrder, keyText, type Misread, nameOf, textOf, Versions } from './versions.ts';
 
 interface Isolation {
   readonly name: string;
@@ -88,8 +88,10 @@ export function isBroken(name: string, broken: readonly string[]): boolean {
 
 /** The weakest levels that a misread breaks. */
 const misreads: Readonly<Record<Misread, readonly string[]>> = {
+  'cyclic versions': ['read uncommitted'],
   'duplicate elements': ['read uncommitted'],
   'garbage read': ['read uncommitted'],
+  'cyclic versions with an unanswered write': ['read committed'],
   'future read': ['read committed'],
   G1a: ['read committed'],
   G1b: ['read committed'],
@@ -133,10 +135,17 @@ export interface TransactionReport {
   readonly unwritten: number;
 }
 
-/** Throws HistoryFormatError: values are not written once, or a key is now a list, now a register. */
-export function judgeTransactions(transactions: readonly Transaction[], time: TimeText): TransactionReport {
+/**
+ * `keys`: what is assumed of each register; lists tell their order themselves. Throws HistoryFormatError: values are not written once, or a key
+ * is now a list, now a register.
+ */
+export function judgeTransactions(
+  transactions: readonly Transaction[],
+  time: TimeText,
+  keys?: KeyOrder,
+): TransactionReport {
   const graph = new Dependencies(transactions);
-  const { findings, unwritten } = new Versions(graph);
+  const { findings, unwritten } = new Versions(graph, keys);
   const anomalies = [...findings.values()].map(
     ({ name, sentence, transactions: involved, count }): Anomaly => {
       const more = count > 1 ? ` (the first of ${countText(count)})` : '';
@@ -183,8 +192,9 @@ export function checkLevel(
   transactions: readonly Transaction[],
   level: string,
   time: TimeText,
+  keys?: KeyOrder,
 ): { readonly check: HistoryCheck; readonly violations: readonly LevelViolation[] } {
-  const { holds, broken, anomalies, unwritten } = judgeTransactions(transactions, time);
+  const { holds, broken, anomalies, unwritten } = judgeTransactions(transactions, time, keys);
   const breaking = anomalies.filter(({ breaks }) => isBroken(level, breaks));
   const [kept, lost] = [holds, broken].map((names) => (names.length === 0 ? 'nothing' : names.join(' and ')));
   const status = breaking.length > 0 ? 'violated' : 'passed';

@@ -5,16 +5,27 @@
  * order. The longest read of a key is its order; every other read must be the beginning of it. Elements that nobody read come behind.
  *
  * A register tells less. It begins with nothing, and whoever read 1 and then wrote 2 put 2 behind 1. Beyond that versions are ordered by when
- * transactions ran, which counts only for the levels that promise to keep that order.
+ * transactions ran, which counts only for the levels that promise to keep that order, or where each key is assumed to keep it by itself.
  *
  * Values are written once per key, else nobody could say whose value was read. What needs no cycle to be wrong is found on the way: reads of
  * what was never written, was taken back, or was not yet whole.
  */
 import { HistoryFormatError } from '../history/file_reading.ts';
 import type { Step, Transaction, Value } from '../history/operation.ts';
+import { roundOf } from './cycles.ts';
 import { concluded, type Dependencies, process, realtime, rw, wr, type Written, ww } from './dependencies.ts';
 
+/**
+ * What a store may promise of each register by itself, whatever its level: Elle's `:wfr-keys?`, `:sequential-keys?` and `:linearizable-keys?`.
+ * Each includes those before it. Writes follow reads: a transaction's write comes behind what it had read. Sequential: no process goes back
+ * behind what it has read or written. Linearizable: nobody goes back behind what anybody has.
+ */
+export const keyOrders = ['wfr', 'sequential', 'linearizable'] as const;
+export type KeyOrder = (typeof keyOrders)[number];
+
 export type Misread =
+  | 'cyclic versions'
+  | 'cyclic versions with an unanswered write'
   | 'duplicate elements'
   | 'garbage read'
   | 'future read'
@@ -86,7 +97,7 @@ export class Versions {
   private readonly keys = new Map<string, Key>();
 
   /** Adds to the graph what the versions of all keys say. Throws HistoryFormatError: the transactions are such that nothing can be said. */
-  constructor(graph: Dependencies) {
+  constructor(graph: Dependencies, assumed?: KeyOrder) {
     this.graph = graph;
     graph.transactions.forEach((transaction, at) => this.collect(transaction, at));
     // An unanswered transaction that was seen in one key has happened in all.
@@ -96,6 +107,7 @@ export class Versions {
     for (const key of registers) this.judgeReads(key);
     for (const order of lists) this.addList(order);
     for (const key of registers) this.addRegister(key);
+    if (assumed !== undefined) for (const key of registers) this.addAssumed(key, assumed);
   }
 
   /** `tell` is only asked about the first of its kind: who is involved, and what they did. */
@@ -408,9 +420,7 @@ export class Versions {
       if (write !== undefined) followed.add(reader);
       listIn(followers, seen).push(own);
     }
-    const installed = [...key.writes.values()].filter(
-      ({ writer, isPassing }) => !isPassing && graph.committed[writer] === 1,
-    );
+    const installed = this.installedIn(key);
     // What follows nothing else follows the beginning.
     followers.set(
       null,
@@ -420,6 +430,12 @@ export class Versions {
       graph.addMissed(readers.get(seen) ?? [], writers, key.name, seen);
     this.judgeUpdates(key, (read) => read.value);
     this.addTimes(key, installed, readers);
+  }
+
+  private installedIn({ writes }: Key): Write[] {
+    return [...writes.values()].filter(
+      ({ writer, isPassing }) => !isPassing && this.graph.committed[writer] === 1,
+    );
   }
 
   /** The order of versions that the times tell. */
@@ -447,7 +463,68 @@ export class Versions {
       }
     }
   }
+
+  /** An order that is assumed holds at every level, and for values that nobody here wrote, too. */
+  private addAssumed(key: Key, assumed: KeyOrder): void {
+    const { graph } = this;
+    const installed = new Map(this.installedIn(key).map((write) => [write.value, write]));
+    const readers = new Map<Value, number[]>();
+    const met = new Map<number, Value[]>();
+    for (const { reader, value, isOutside } of key.reads) {
+      const seen = value as Value;
+      // What was taken back, not yet whole or not yet written is told by another name.
+      if (!isOutside || (key.writes.has(seen) && (installed.get(seen)?.writer ?? reader) === reader))
+        continue;
+      listIn(readers, seen).push(reader);
+      listIn(met, reader).push(seen);
+    }
+    for (const { writer, value } of installed.values()) listIn(met, writer).push(value);
+    const wrote = (at: number, value: Value): boolean => installed.get(value)?.writer === at;
+    const turns = turnsOf(graph, met, wrote, assumed);
+    if (this.isCyclic(key, turns, wrote, assumed)) return;
+    const behind = new Map<Value, Value[]>();
+    for (const { from, to } of turns) listIn(behind, from).push(to);
+    for (const [value, all] of behind) {
+      const next = [...new Set(all)].flatMap((each) => installed.get(each) ?? []);
+      graph.addMissed(readers.get(value) ?? [], next, key.name, value);
+      const own = installed.get(value);
+      if (own !== undefined)
+        for (const write of next) graph.add(own.writer, write.writer, ww, key.name, value, write.value);
+    }
+  }
+
+  private isCyclic(
+    key: Key,
+    turns: readonly Turn[],
+    wrote: (at: number, value: Value) => boolean,
+    assumed: KeyOrder,
+  ): boolean {
+    const { graph } = this;
+    const any = contradictionIn(turns);
+    if (any === null) return false;
+    // What nobody heard of may have been read and then taken back: read uncommitted allows that.
+    const isSure = (value: Value): boolean =>
+      graph.transactions[key.writes.get(value)?.writer ?? -1]?.outcome.status !== 'unknown';
+    const sure = contradictionIn(turns.filter(({ from, to }) => isSure(from) && isSure(to)));
+    this.found(sure === null ? 'cyclic versions with an unanswered write' : 'cyclic versions', () => {
+      const deed = (at: number, value: Value): string =>
+        wrote(at, value)
+          ? `${this.name(at)} set it to ${textOf(value)}`
+          : `${this.name(at)} read it as ${textOf(value)}`;
+      const few = shortCut(graph, sure ?? any, assumed);
+      const told = few.map(
+        ({ earlier, from, later, to }) => `${deed(earlier, from)}, and after that ${deed(later, to)}`,
+      );
+      return [
+        [...new Set(few.flatMap(({ earlier, later }) => [earlier, later]))],
+        `${keyText(key.name)} has its values in no order: ${told.join('; ')}`,
+      ];
+    });
+    return true;
+  }
 }
+
+// --- versions in time
 
 /** The version that a transaction found, and the one that it left. */
 interface Touch {
@@ -455,24 +532,94 @@ interface Touch {
   readonly last: Value;
 }
 
-/** Versions that were written at the same time and are told to come before a later one: thousands of clients must not make millions of pairs. */
-const newestMax = 32;
+/** One transaction met the version `from`, and then the same or another one met `to`. */
+interface Turn {
+  readonly earlier: number;
+  readonly from: Value;
+  readonly later: number;
+  readonly to: Value;
+}
 
-/**
- * Which versions come behind which, and by which order. In real time a version counts as left behind once somebody has been answered who was
- * called after it had been seen: what comes later comes behind that one.
- */
-function versionsByTime(
+/** All that the assumption puts in order. `met`: the versions that each transaction read, and last the one that it wrote. */
+function turnsOf(
+  graph: Dependencies,
+  met: ReadonlyMap<number, readonly Value[]>,
+  wrote: (at: number, value: Value) => boolean,
+  assumed: KeyOrder,
+): Turn[] {
+  const turns: Turn[] = [];
+  const add = (earlier: number, from: Value, later: number, to: Value): void => {
+    // To read the same again is no step; to write what was there already is one back.
+    if (from !== to || wrote(later, to)) turns.push({ earlier, from, later, to });
+  };
+  const touches = new Map<number, Touch>();
+  for (const [at, values] of met) {
+    const last = values.at(-1) as Value;
+    touches.set(at, { first: values[0] as Value, last });
+    values.slice(0, -1).forEach((value, place) => {
+      if (assumed !== 'wfr') add(at, value, at, values[place + 1] as Value);
+      if (wrote(at, last)) add(at, value, at, last);
+    });
+  }
+  if (assumed !== 'wfr')
+    inTurn(graph, touches, (earlier, from, later, to, how) => {
+      if (how === process || assumed === 'linearizable') add(earlier, from, later, to);
+    });
+  return turns;
+}
+
+/** A step back to the beginning or to the same, or else a way round. Null: there is an order. */
+function contradictionIn(turns: readonly Turn[]): Turn[] | null {
+  const back = turns.find(({ from, to }) => to === null || to === from);
+  return back === undefined ? roundOf(turns) : [back];
+}
+
+/** A stale read closes a round through all that was written since; two steps say the same. */
+function shortCut(
   { transactions, timeline }: Dependencies,
+  round: readonly Turn[],
+  assumed: KeyOrder,
+): Turn[] {
+  const precedes = (a: number, b: number): boolean =>
+    assumed !== 'wfr' &&
+    (timeline.returnRank[a] as number) < (timeline.callRank[b] as number) &&
+    (assumed === 'linearizable' || transactions[a]?.process === transactions[b]?.process);
+  const few: Turn[] = [];
+  for (const turn of round) {
+    const last = few.at(-1);
+    if (last === undefined || last.from === turn.to || !precedes(last.earlier, turn.later)) few.push(turn);
+    else few[few.length - 1] = { ...last, later: turn.later, to: turn.to };
+  }
+  return few;
+}
+
+/** Which versions come behind which, and by which order. */
+function versionsByTime(
+  graph: Dependencies,
   touches: ReadonlyMap<number, Touch>,
 ): Map<Value, Map<Value, number>> {
   const later = new Map<Value, Map<Value, number>>();
-  const comesBehind = (value: Value, next: Value, how: number): void => {
+  inTurn(graph, touches, (_earlier, value, _later, next, how) => {
     if (value === next) return;
     let known = later.get(value);
     if (known === undefined) later.set(value, (known = new Map()));
     if (known.get(next) !== process) known.set(next, how);
-  };
+  });
+  return later;
+}
+
+/** Versions that were written at the same time and are told to come before a later one: thousands of clients must not make millions of pairs. */
+const newestMax = 32;
+
+/**
+ * Tells who found which version after somebody had left one, in their process or in real time. In real time a version counts as left behind once
+ * somebody has been answered who was called after it had been seen: what comes later comes behind that one.
+ */
+function inTurn(
+  { transactions, timeline }: Dependencies,
+  touches: ReadonlyMap<number, Touch>,
+  tell: (earlier: number, left: Value, later: number, found: Value, how: number) => void,
+): void {
   const { callRank, returnRank, ranks } = timeline;
   const events = [...touches.keys()].flatMap((at) => {
     const [call, end] = [callRank[at] as number, returnRank[at] as number];
@@ -484,24 +631,25 @@ function versionsByTime(
         ];
   });
   events.sort((a, b) => a.rank - b.rank);
-  const ofProcess = new Map<number, Value>();
-  let newest: { readonly rank: number; readonly value: Value }[] = [];
+  type Left = { readonly rank: number; readonly at: number; readonly value: Value };
+  const ofProcess = new Map<number, Left>();
+  let newest: Left[] = [];
   for (const { rank, at } of events) {
     const { first, last } = touches.get(at) as Touch;
     const call = callRank[at] as number;
     const own = (transactions[at] as Transaction).process;
     if (rank === call) {
-      for (const { value } of newest) comesBehind(value, first, realtime);
+      for (const each of newest) tell(each.at, each.value, at, first, realtime);
       const previous = ofProcess.get(own);
-      if (previous !== undefined) comesBehind(previous, first, process);
+      if (previous !== undefined) tell(previous.at, previous.value, at, first, process);
     } else {
+      const left = { rank, at, value: last };
       newest = newest.filter((each) => each.rank > call && each.value !== last);
-      newest.push({ rank, value: last });
+      newest.push(left);
       if (newest.length > newestMax) newest.shift();
-      ofProcess.set(own, last);
+      ofProcess.set(own, left);
     }
   }
-  return later;
 }
 
 // --- values

@@ -3,7 +3,7 @@
  * answer, unless it says `invoke`.
  */
 import { expect, it } from 'vitest';
-import { judgeRecorded, parseRecorded } from '../../../sim/checkers/judge.ts';
+import { type JudgeOptions, judgeRecorded, parseRecorded } from '../../../sim/checkers/judge.ts';
 
 type Example = readonly [name: string, isRight: boolean, ...events: readonly string[]];
 
@@ -100,13 +100,61 @@ const judged = (text: string): string => judgeRecorded(parseRecorded(text), { st
 
 const examples = [...lists, ...registers].map(([name, isRight, ...events]) => ({ name, isRight, events }));
 
-it.each(examples)('$name: $isRight, $events', ({ isRight, events }) => {
+function textOf(events: readonly string[]): string {
   const text = events.flatMap((each) => {
     const [, process = '', type = '', steps = ''] = /^(\d+) (\w+) (.*)$/.exec(each) ?? [];
     const call = event(process, 'invoke', '', `[${steps}]`);
     return type === 'invoke' ? [call] : [call, event(process, type, '', `[${steps}]`)];
   });
-  expect(judged(text.join('\n'))).toBe(isRight ? 'linearizable' : 'violation');
+  return text.join('\n');
+}
+
+it.each(examples)('$name: $isRight, $events', ({ isRight, events }) => {
+  expect(judged(textOf(events))).toBe(isRight ? 'linearizable' : 'violation');
+});
+
+const [linearizable, sequential, wfr] = [
+  { keys: 'linearizable' },
+  { keys: 'sequential' },
+  { keys: 'wfr' },
+] as const;
+const weakest = { model: 'read-uncommitted' };
+
+it.for<readonly [options: Partial<JudgeOptions>, told: string, ...events: readonly string[]]>([
+  [linearizable, '', '0 ok [:w :x 1]', '1 ok [:r :x 1]'],
+  [linearizable, '', '0 ok [:w :x 1]', '0 ok [:r :x 2]'],
+  [linearizable, '', '0 ok [:w :x 1]', '1 info [:r :x 1]', '2 info [:r :x 1]', '3 invoke [:r :x 2]'],
+  [
+    linearizable,
+    'T1 set it to 1, and after that T2 read it as 2; T2 read it as 2, and after that T3 read it as 1',
+    '0 ok [:w :x 1]',
+    '1 ok [:r :x 2]',
+    '0 ok [:r :x 1]',
+  ],
+  [linearizable, 'cyclic versions', '0 ok [:w :x 1]', '0 ok [:r :x 2]', '0 ok [:r :x 1]'],
+  [sequential, '', '0 ok [:w :x 1]', '1 ok [:r :x 2]', '0 ok [:r :x 1]'],
+  [sequential, 'T1 read it as 1, and after that T2 set it to 1', '0 ok [:r :x 1]', '0 ok [:w :x 1]'],
+  [{ ...sequential, ...weakest }, 'cyclic versions', '0 ok [:w :x 1]', '0 ok [:w :x 2]', '0 ok [:r :x 1]'],
+  [
+    { ...sequential, ...weakest },
+    '(G0,',
+    '0 ok [:w :x 1] [:w :y 2]',
+    '1 ok [:w :x 2] [:w :y 1]',
+    '0 ok [:r :x 2]',
+    '1 ok [:r :y 2]',
+  ],
+  [wfr, '', '0 ok [:r :x nil] [:w :x 1]', '1 ok [:r :x 1] [:w :x 2]', '2 ok [:r :x 5]'],
+  [
+    { ...wfr, model: 'serializable' },
+    '(G-single,',
+    '0 ok [:r :y 1] [:w :x 1] [:w :y 2]',
+    '0 ok [:r :x 1] [:r :y 1]',
+  ],
+])('with what is assumed of keys, %j: %s %s %s', ([options, told, ...events]) => {
+  const { violations } = judgeRecorded(parseRecorded(textOf(events)), { stepsMax: 10_000, ...options });
+  expect(violations.slice(0, 1).map(({ sentence }) => sentence)).toEqual(
+    told === '' ? [] : [expect.stringContaining(told)],
+  );
 });
 
 const whole = (verb: string, process: number, asked: string, answer = asked): string[] => [

@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { Transaction } from '../../../sim/checkers/history/operation.ts';
+import type { Step, Transaction } from '../../../sim/checkers/history/operation.ts';
 import { lineOfLog } from '../../../sim/checkers/linearizability/report.ts';
 import { isBroken, judgeTransactions, levelNames } from '../../../sim/checkers/transactions/levels.ts';
+import { keyOrders } from '../../../sim/checkers/transactions/versions.ts';
 import { runs } from '../../runs.ts';
 import { type Draw, drawFrom } from '../linearizability/histories.ts';
 import { type DatabaseShape, isolations, recordTransactions } from './database.ts';
@@ -87,6 +88,40 @@ describe('isolation levels', () => {
       }
     }
     expect(broken).toBeGreaterThan(100);
+    expect(missed / broken).toBeLessThan(0.03);
+  });
+
+  it.each(keyOrders)('are those of the definition where registers are assumed to be %s', (keys) => {
+    let [broken, missed, gained] = [0, 0, 0];
+    for (let seed = 1; seed <= runs(400, 5000); seed++) {
+      const draw = drawFrom(seed);
+      const told = recordTransactions({ ...smallShape(draw, false), transactions: 3 + draw(3) }, draw);
+      const history = draw(2) === 0 ? told : withLie(told, draw);
+      const written = history.flatMap(({ input }) => input.steps).filter(({ kind }) => kind === 'write');
+      // The definition knows no place for what nobody wrote.
+      const isKnown = ({ key, value }: Step): boolean =>
+        value === null || written.some((each) => each.key === key && each.value === value);
+      if (!history.every(({ outcome }) => outcome.status !== 'ok' || outcome.output.every(isKnown))) continue;
+      const naive = naiveLevels(history, keys);
+      if (naive === null) continue;
+      const [report, plain] = [
+        judgeTransactions(history, lineOfLog, keys),
+        judgeTransactions(history, lineOfLog),
+      ];
+      for (const level of levelNames) {
+        const [wanted, found] = [
+          (naive.sizes.get(defined(level)) as number) < Infinity,
+          isBroken(level, report.broken),
+        ];
+        const before = isBroken(level, plain.broken);
+        if (found || before)
+          expect([found, wanted], `${level}, seed ${seed}\n${said(history)}`).toEqual([true, true]);
+        broken += wanted ? 1 : 0;
+        missed += wanted && !found ? 1 : 0;
+        gained += found && !before ? 1 : 0;
+      }
+    }
+    expect(gained).toBeGreaterThan(0);
     expect(missed / broken).toBeLessThan(0.03);
   });
 

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { parseEdn } from '../../../sim/checkers/history/edn.ts';
 import { transactionsOf } from '../../../sim/checkers/history/jepsen.ts';
-import { judgeRecorded, parseRecorded } from '../../../sim/checkers/judge.ts';
+import { type JudgeOptions, judgeRecorded, parseRecorded } from '../../../sim/checkers/judge.ts';
 import type { Step, Transaction, Value } from '../../../sim/checkers/history/operation.ts';
 import { lineOfLog } from '../../../sim/checkers/linearizability/report.ts';
 import { judgeTransactions, pictureSvg } from '../../../sim/checkers/transactions/levels.ts';
@@ -303,4 +303,53 @@ describeSensitivity<readonly Transaction[], Name>('a history of serializable tra
     ],
   },
   numRuns: 20,
+});
+
+describe('what is assumed of keys', () => {
+  const event = (type: string, process: number, steps: string): string =>
+    `{:type :${type}, :f :txn, :value [${steps}], :process ${process}}`;
+  const whole = (process: number, steps: string): string[] => [
+    event('invoke', process, steps),
+    event('ok', process, steps),
+  ];
+  const told = (events: readonly string[], options: Partial<JudgeOptions>): string[] =>
+    judgeRecorded(parseRecorded(events.join('\n')), { stepsMax: 1000, ...options }).violations.map(
+      ({ sentence }) => sentence,
+    );
+
+  it('tells a read that is a thousand writes old in two steps', () => {
+    const writes = Array.from({ length: 1000 }, (_, at) => whole(at % 7, `[:w x ${at + 1}]`)).flat();
+    const events = [...writes, ...whole(9, '[:r x 1]')];
+    expect(told(events, { model: 'serializable', keys: 'sequential' })).toEqual([]);
+    expect(told(events, { model: 'serializable', keys: 'linearizable' })).toEqual([
+      expect.stringMatching(
+        /x has its values in no order: T1 set it to 1, and after that T1000 set it to 1000; [^;]* T1001 read it as 1$/,
+      ),
+    ]);
+  });
+
+  it('puts writes behind values that nobody here wrote', () => {
+    const [one, other] = ['[:r x 1] [:w y 2]', '[:r y 1] [:w x 2]'];
+    const both = ['invoke', 'ok'].flatMap((type) => [event(type, 1, one), event(type, 2, other)]);
+    const events = [...whole(0, '[:r x 1] [:r y 1]'), ...both];
+    expect(told(events, { model: 'serializable' })).toEqual([]);
+    expect(told(events, { model: 'read-committed', keys: 'linearizable' })).toEqual([]);
+    expect(told(events, { model: 'serializable', keys: 'linearizable' })).toEqual([
+      expect.stringContaining('(G2-item,'),
+    ]);
+  });
+
+  it('lets read uncommitted see an unanswered write come and go', () => {
+    const events = [event('invoke', 0, '[:w x 1]'), ...whole(1, '[:r x 1]'), ...whole(1, '[:r x nil]')];
+    expect(told(events, { model: 'read-uncommitted', keys: 'sequential' })).toEqual([]);
+    expect(told(events, { model: 'read-committed', keys: 'sequential' })).toEqual([
+      expect.stringContaining('with an unanswered write'),
+    ]);
+  });
+
+  it('is refused where it would say nothing', () => {
+    const refusal = '--keys wfr: only for transactions on registers';
+    expect(() => told(whole(0, '[:append x 1]'), { keys: 'wfr' })).toThrow(refusal);
+    expect(() => told(whole(0, '[:w x 1]'), { keys: 'wfr', model: 'multi-register' })).toThrow(refusal);
+  });
 });

@@ -4,6 +4,7 @@
  * of its cycles.
  */
 import type { Step, Transaction, Value } from '../../../sim/checkers/history/operation.ts';
+import type { KeyOrder } from '../../../sim/checkers/transactions/versions.ts';
 
 const [ww, wr, rw, order] = [1, 2, 4, 8];
 
@@ -29,10 +30,11 @@ const worldsMax = 50;
 
 /**
  * By level, the transactions of its smallest cycle in the world where that is largest; Infinity: it is kept; 0: it is broken without a cycle. Null:
- * there are too many worlds.
+ * there are too many worlds. With `keys`, only worlds count in which every register keeps that order.
  */
 export function naiveLevels(
   transactions: readonly Transaction[],
+  keys?: KeyOrder,
 ): { sizes: Map<string, number>; worlds: number } | null {
   const sizes = new Map<string, number>();
   let worlds = 0;
@@ -41,11 +43,13 @@ export function naiveLevels(
     for (const versions of ordersOf(transactions, committed)) {
       if (++worlds > worldsMax) return null;
       const edges = edgesOf(transactions, versions);
+      const isPossible =
+        keys === undefined || [...versions].every(([key, all]) => keeps(transactions, key, all, keys));
       strengths.forEach((strength, at) => {
         const all = [...edges, ...timesOf(transactions, committed, at)];
         rules.forEach(({ name, kinds, isApart, misread: rank }) => {
           const allowed = all.filter(({ kind }) => (kind & kinds) !== 0);
-          const size = misread <= rank ? 0 : smallest(allowed, isApart);
+          const size = misread <= rank || !isPossible ? 0 : smallest(allowed, isApart);
           sizes.set(strength + name, Math.max(sizes.get(strength + name) ?? 0, size));
         });
       });
@@ -182,6 +186,35 @@ function* permutations<Item>(items: readonly Item[]): Generator<Item[]> {
   if (items.length === 0) yield [];
   for (const [at, item] of items.entries())
     for (const rest of permutations(items.toSpliced(at, 1))) yield [item, ...rest];
+}
+
+/** Whether nobody goes back in this order of a register's versions, as far as `keys` forbids it. */
+function keeps(
+  transactions: readonly Transaction[],
+  key: string,
+  all: readonly Version[],
+  keys: KeyOrder,
+): boolean {
+  const values = [null, ...all.map(({ value }) => value)];
+  const reads = readsOf(transactions)
+    .filter((read) => read.key === key && read.isOutside)
+    .map(({ at, step, value }) => ({ at, step, place: values.indexOf(value as Value) }))
+    .filter(({ at, place }) => place >= 0 && all[place - 1]?.writer !== at);
+  const met = [...reads, ...all.map(({ writer }, at) => ({ at: writer, step: Infinity, place: at + 1 }))];
+  return met.every((a) =>
+    met.every((b) => {
+      const [first, second] = [transactions[a.at], transactions[b.at]] as [Transaction, Transaction];
+      const isWrite = b.step === Infinity;
+      const isOver = first.outcome.status === 'ok' && (first.returnNs as number) < second.callNs;
+      const isInside = a.at === b.at && a.step < b.step;
+      const isBefore = {
+        wfr: isInside && isWrite,
+        sequential: isInside || (isOver && first.process === second.process),
+        linearizable: isInside || isOver,
+      }[keys];
+      return !isBefore || a.place < b.place || (a.place === b.place && !isWrite);
+    }),
+  );
 }
 
 function edgesOf(transactions: readonly Transaction[], versions: Versions): Edge[] {
