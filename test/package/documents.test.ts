@@ -9,15 +9,19 @@
  *
  * A command that shows no output gets fewer seeds and less time. npm scripts that `.ci/run` has as steps are left to it.
  *
- * In running text, an `npx detcd ...` is run after the document's blocks, unless it has a placeholder or waits for somebody. Of all that a text
- * mentions, the scripts, files, commands and flags must exist.
+ * In running text, an `npx detcd ...` is run after the document's blocks. Any other command there needs a line that is run and has its words, with
+ * anything for placeholders and numbers: in a block, in `.ci/run` or in instances.ts, which also says what is not run, and why.
  */
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
+import { missingBrowser } from '../browser/chromium.ts';
 import { hasEtcd } from '../etcd_process.ts';
+import { hasPostgres } from '../fleet/postgres.ts';
+import { hasOracle } from '../oracle.ts';
 import { root } from '../tidy/sources.ts';
+import { instances, notRunHere, scripts, waitingScript } from './instances.ts';
 import { equipped, Job, sh, tarball, write } from './installed.ts';
 
 interface Command {
@@ -25,6 +29,8 @@ interface Command {
   /** Null: green or red. */
   readonly code: number | null;
   readonly shown: string[];
+  /** It is stopped when it has printed this. */
+  readonly until?: RegExp;
 }
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
@@ -43,10 +49,12 @@ function blocksOf(path: string): { readonly language: string; readonly text: str
 
 function mentionsOf(path: string): string[] {
   const text = read(path).replaceAll(/^```[^]*?^```$/gm, '');
-  const spans = [...text.matchAll(/`(?:\w+=\S+ )?([^`]+)`/g)].map(([, span = '']) =>
-    span.replaceAll('\n', ' '),
-  );
-  return [...new Set(spans.filter((span) => /^(?:np[mx]|detcd|node) /.test(span)))];
+  const spans = [...text.matchAll(/`([^`]+)`/g)].map(([, span = '']) => span.replaceAll('\n', ' '));
+  return [
+    ...new Set(
+      spans.filter((span) => /^(?:\w+=\S+ )?(?:np[mx]|detcd|node|etcdctl|docker|kubectl|mv) /.test(span)),
+    ),
+  ];
 }
 
 const isWhole = (mention: string): boolean =>
@@ -54,14 +62,21 @@ const isWhole = (mention: string): boolean =>
 
 function commandsOf(language: string, text: string): Command[] {
   const commands: Command[] = [];
-  for (const each of text.replaceAll('\\\n', ' ').trimEnd().split('\n')) {
+  for (const each of text.replaceAll('\\\n', ' ').trim().split('\n')) {
     if (language === 'console' && !each.startsWith('$ ')) commands.at(-1)?.shown.push(each);
     else {
       const [line = '', comment = ''] = each.replace(/^\$ /, '').split(/ +# /);
       commands.push({
         line,
-        code: /^red\b/.test(comment) ? 1 : comment.startsWith('undecided') ? 3 : 0,
+        code: /^red\b/.test(comment)
+          ? 1
+          : comment.startsWith('undecided')
+            ? 3
+            : comment === 'either'
+              ? null
+              : 0,
         shown: [],
+        ...(comment.startsWith('until ') ? { until: new RegExp(comment.slice('until '.length)) } : {}),
       });
     }
   }
@@ -93,9 +108,22 @@ function readyOf(line: string): RegExp | null {
   return /detcd view|--listen /.test(line) ? /http:\/\/\S+/ : null;
 }
 
+async function begin(line: string, folder: string, until: RegExp): Promise<void> {
+  // What is stopped does not clear up.
+  const job = new Job(`TMPDIR=${equipped()} ${line}`, folder);
+  await job.prints(until).finally(() => job.stop());
+}
+
+/** Some ask etcdctl. */
+const instancesOf = (path: string): Command[] => {
+  const text = instances[path];
+  return text === undefined || (text.includes('etcdctl') && !hasEtcd) ? [] : commandsOf('sh', text);
+};
+
 async function take(command: Command, folder: string, jobs: Job[]): Promise<void> {
   const line = shortened(command);
   const script = /^npm (?:run )?(\S+)/.exec(line)?.[1];
+  if (command.until !== undefined) return begin(line, folder, command.until);
   if (
     script !== undefined &&
     new RegExp(`^step .* npm (?:run --silent )?${script}\\b`, 'm').test(read('.ci/run'))
@@ -152,6 +180,7 @@ async function follow(path: string): Promise<void> {
     }
     for (const line of mentionsOf(path).filter(isWhole))
       await take({ line, code: null, shown: [] }, folder, jobs);
+    for (const command of instancesOf(path)) await take(command, folder, jobs);
   } finally {
     await Promise.all(jobs.map((job) => job.stop()));
   }
@@ -181,10 +210,10 @@ it('every block says what it is, and no command stands outside of one', () => {
 
 it('what running text mentions is there', async () => {
   const mentions = documents.flatMap(mentionsOf);
-  const { scripts } = JSON.parse(read('package.json')) as { scripts: object };
+  const { scripts: known } = JSON.parse(read('package.json')) as { scripts: object };
   const all = (pattern: RegExp): string[] =>
     mentions.flatMap((each) => [...each.matchAll(pattern)].map(([, found = '']) => found));
-  expect(all(/npm run (\S+)/g).filter((name) => !(name in scripts))).toEqual([]);
+  expect(all(/npm run (\S+)/g).filter((name) => !(name in known))).toEqual([]);
   expect(all(/ ((?:test|tools)\/\S+)/g).filter((path) => !existsSync(join(root, path)))).toEqual([]);
   const helps = new Map<string, string>();
   for (const mention of mentions) {
@@ -199,20 +228,73 @@ it('what running text mentions is there', async () => {
   }
 });
 
+/** The words of a mention in their order, with others between them. */
+function patternOf(mention: string): RegExp {
+  const words = mention
+    .replaceAll(/[[\]]|\.\.\.(?= |$)/g, '')
+    .split(' ')
+    .filter((word) => word !== '')
+    .map((word) =>
+      word
+        .replaceAll('.', '\\.')
+        .replaceAll(/\b[A-Z]+\b|(?:\\\.){3}/g, '\\S+')
+        .replace(/^\d+/, '\\d+'),
+    );
+  return new RegExp(`(?:^| )${words.join(' (?:.* )?')}(?: |$)`);
+}
+
+it('every command in running text is run, or it is said why not', () => {
+  const mentions = [...new Set(documents.flatMap(mentionsOf))];
+  const blocks = documents
+    .flatMap(blocksOf)
+    .filter(({ language }) => language === 'sh' || language === 'console');
+  const texts = [...Object.values(instances), scripts, waitingScript].map((text) => ({
+    language: 'sh',
+    text,
+  }));
+  const lines = [
+    ...[...blocks, ...texts].flatMap(({ language, text }) =>
+      commandsOf(language, text).map(({ line }) => line),
+    ),
+    ...mentions.filter(isWhole),
+    ...(read('.ci/run').match(/^step .*/gm) ?? []),
+  ];
+  const left = mentions.filter((mention) => !lines.some((line) => patternOf(mention).test(line)));
+  expect(new Set(left)).toEqual(new Set(Object.keys(notRunHere)));
+  expect(documents).toEqual(expect.arrayContaining(Object.keys(instances)));
+});
+
 it('the test that README.md shows is the one that `npm run example` runs', () => {
   expect(read('docs/PROGRAMS.md')).toContain(
     blocksOf('README.md').find(({ language }) => language === 'ts')?.text,
   );
 });
 
-/** These share the clone, or etcd's ports. */
-const inTurn = (path: string): boolean =>
-  inClone.includes(path) || /^(?:npx detcd serve|\$ etcd) /m.test(read(path));
+const serves = (path: string): boolean => /^(?:npx detcd serve|\$ etcd) /m.test(read(path));
 const toFollow = documents.filter(
-  (path) => mentionsOf(path).some(isWhole) || blocksOf(path).some(({ language }) => language !== 'text'),
+  (path) =>
+    path in instances ||
+    mentionsOf(path).some(isWhole) ||
+    blocksOf(path).some(({ language }) => language !== 'text'),
 );
 
-it.concurrent(toFollow.filter(inTurn).join(', '), { timeout: 600_000 }, async () => {
-  for (const path of toFollow.filter(inTurn)) await follow(path);
+/** Those of one group share the clone, or etcd's ports. */
+const inTurn = [inClone, toFollow.filter(serves)];
+
+for (const group of inTurn)
+  it.concurrent(group.join(', '), { timeout: 600_000 }, async () => {
+    for (const path of group) await follow(path);
+  });
+it.concurrent.for(toFollow.filter((path) => !inTurn.flat().includes(path)))('%s', (path) => follow(path));
+
+const hasChromium = hasOracle('Chromium', missingBrowser === null, 'install it to have the scripts run');
+
+it.runIf(hasEtcd && hasPostgres && hasChromium).concurrent('the scripts that measure', async () => {
+  const [first, ...others] = commandsOf('sh', scripts) as [Command, ...Command[]];
+  // The first builds what is stale: no two may do so at once.
+  await take(first, root, []);
+  const rest = async (): Promise<void> => {
+    for (const command of others) await take(command, root, []);
+  };
+  await Promise.all([take({ line: waitingScript, code: 0, shown: [] }, root, []), rest()]);
 });
-it.concurrent.for(toFollow.filter((path) => !inTurn(path)))('%s', (path) => follow(path));

@@ -1,0 +1,92 @@
+/**
+ * What running text says in general (`detcd convert TRACE FILE`) or for a large size, as lines that can be run. They are written as in an `sh`
+ * block. "either": green or red; "until PATTERN": a measurement of minutes, which is stopped when it has printed that.
+ */
+
+const peer = 'http://127.0.0.1:22480';
+
+/** By document: run in its folder, after its blocks. */
+export const instances: Readonly<Record<string, string>> = {
+  'CONTRIBUTING.md': `
+DETCD_UPDATE=1 npx vitest run test/cluster/corpus.test.ts test/real/serve/proto.test.ts test/bugs/document.test.ts test/faults/records.test.ts`,
+  'docs/BUGS.md': `
+npx detcd bugs hunt respond-before-fsync --seeds 3`,
+  'docs/CTL.md': `
+npx detcd ctl help
+npx detcd ctl put --help`,
+  'docs/FLEET.md': `
+npx detcd fleet submit --forever --db team
+npx detcd fleet status --db team`,
+  'docs/PROGRAMS.md': `
+npx detcd replay runs/billing-1/trace.detcd --scenario billing.ts --inspect  # until ws://
+echo '{ "name": "billing", "version": "1.0.0", "type": "module" }' > package.json
+npx detcd fleet submit ./billing.ts --forever`,
+  'docs/RECIPES.md': `
+npx detcd run recipe-lock --seed 1`,
+  'docs/SCENARIOS.md': `
+npx detcd run power-failure --seed 1 --members 3 --clients 2 --duration 5s --bug respond-before-fsync --history h.jsonl  # either
+npx detcd check h.jsonl  # either`,
+  'docs/SERVE.md': `
+npx detcd serve --help
+npx detcd ctl endpoint hashkv --cluster
+etcdctl member add m4 --peer-urls=${peer}
+npx detcd serve --name m4 --initial-cluster-state existing --initial-cluster default=http://localhost:2380,m4=${peer} \\
+  --listen-peer-urls ${peer} --initial-advertise-peer-urls ${peer} \\
+  --listen-client-urls http://127.0.0.1:22479 --advertise-client-urls http://127.0.0.1:22479 &
+timeout 30 sh -c 'until npx detcd ctl member remove $(etcdctl member list | grep m4 | cut -d, -f1); do sleep 1; done'
+kill %1
+npx detcd ctl snapshot restore data/member/snap/db --skip-hash-check --data-dir data.restored
+mv data/member/snap data/member/snap.damaged
+npx detcd serve --data-dir data &`,
+  'docs/SHRINKING.md': `
+npx detcd run bug-respond-before-fsync --bug respond-before-fsync --out runs/red  # red
+npx detcd shrink runs/red/trace.detcd`,
+  'docs/SWARM.md': `
+npx detcd swarm --help
+cp two-crashes.ts my-scenario.ts
+npx detcd run ./my-scenario.ts --duration 5s --out mine
+npx detcd check --determinism ./my-scenario.ts --duration 5s
+npx detcd replay mine/trace.detcd --scenario my-scenario.ts
+npx detcd export mine/trace.detcd --member n1 --at 1s n1.etcd --scenario my-scenario.ts
+npx detcd convert mine/trace.detcd mine.jsonl`,
+  'docs/TOOLS.md': `
+npx detcd import s1.etcd --duration 3s --out imported
+npx detcd replay imported/trace.detcd --import s1.etcd
+npx detcd export imported/trace.detcd --member n1 --at 1s again.etcd --import s1.etcd
+npx detcd serve --data-dir s2.etcd --listen-client-urls http://127.0.0.1:22579 --advertise-client-urls http://127.0.0.1:22579 \\
+  --listen-peer-urls http://127.0.0.1:22580 &
+etcdctl --endpoints 127.0.0.1:22579 snapshot save saved.db
+etcdctl --endpoints 127.0.0.1:22579 endpoint hashkv`,
+};
+
+/** Run in this checkout, where the tests are compiled already. */
+export const scripts = `
+npm run bench -- checkers  # until linearizability: .* ms
+npm run bench -- porcupine  # until Porcupine
+npm run bench -- elle  # until transactions: .* ms
+npm run bench:real  # until s a run
+npm run bench:page -- 1000  # until before the first round
+node tools/run.mjs test/real/serve/blocking.ts  # until 100,000 puts
+npm run mutants -- --sample 1 --runs 1 --tries 1
+npm run mutants -- --by-hand vote-ignores-log-length --runs 1`;
+
+/** It mostly waits, and so runs beside the others. */
+export const waitingScript = 'npm run bench:fleet -- 2';
+
+/** What no line here stands for, and why. */
+export const notRunHere: Readonly<Record<string, string>> = {
+  'npm run build && npm pack': 'installed.ts makes the tarball so',
+  'npm run site': 'site.test.ts runs it',
+  'detcd serve --auto-tls': 'package.test.ts runs it',
+  'npm run mutants -- --pack DIR': 'test/fleet/fleet.long.test.ts runs it',
+  'npm install etcd3 vitest@4': 'installed.ts installs these, with others',
+  'npm install pg pg-boss@10 tar': 'installed.ts installs these, with others',
+  'npm run format': 'takes a minute; `npm run lint` has the same with --check',
+  'npm run bench -- sim': 'takes minutes before it prints anything',
+  'node --cpu-prof dist/bench/main.js sim': 'the same',
+  'npx -p node@24': 'no command: it goes before one',
+  'node --trace-migration': "no command: a flag of Node's",
+  'npm audit': "asks the registry's advisories, and so belongs to the release",
+  'docker compose -f deploy/compose.yaml up -d': 'needs Docker',
+  'kubectl create secret generic detcd-fleet --from-literal=DETCD_DB=...': 'needs Kubernetes',
+};
