@@ -120,6 +120,23 @@ export class Answers {
     this.onRefusal(config.id, 'v2 request', refusal.message, !isSmall);
   }
 
+  /** A stream that it serves has asked how far its watchers are. Silence is a refusal: one of them lags or begins later, or answers wait. */
+  onProgressAsked({ state: { watches, store, auth }, config }: Answering, isAnswered: boolean): void {
+    // Then requests may wait for their token.
+    if (isAnswered || auth.enabled) return;
+    const lags = [...watches.watchers()].some(
+      ({ state, startRevision }) => state !== 'synced' || startRevision > store.currentRevision,
+    );
+    const waits = [...watches.openStreams].some(({ hasResponses }) => hasResponses);
+    this.looked.neededRefusals++;
+    if (!lags && !waits)
+      this.tell(
+        'neededRefusals',
+        `${this.nameOf(config.id)} does not tell how far its watchers are, though none lags`,
+        [config.id],
+      );
+  }
+
   onRefusal(member: number, what: string, refusal: string, isNeeded: boolean): void {
     this.looked.neededRefusals++;
     if (isNeeded) return;

@@ -78,6 +78,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   >();
   /** With their number among all of the run. */
   private readonly openV2Calls = new Map<RequestId, { readonly call: number; readonly bytes: number }>();
+  /** Watch streams on which it has said something since they last asked for progress. */
+  private readonly answeredStreams = new Set<number>();
   private nextRequest = 1;
 
   /** What its program has from the next start on. */
@@ -212,6 +214,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.faces?.end();
     this.faces = null;
     this.member = null;
+    this.answeredStreams.clear();
     this.openRequests.clear();
   }
 
@@ -291,9 +294,16 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   /** Something came on a client's watch stream. */
   frame({ stream, frame }: StreamEnvelope): void {
-    if (this.member !== null) this.handle(Input.stream, -1, stream, frame);
-    else if (frame.kind !== 'closed')
-      this.transport.watches.toClient(stream, { kind: 'closed', reason: 'connection refused' });
+    if (this.member === null) {
+      if (frame.kind !== 'closed')
+        this.transport.watches.toClient(stream, { kind: 'closed', reason: 'connection refused' });
+      return;
+    }
+    const asksProgress = frame.kind === 'request' && frame.request.kind === 'progress';
+    const isServed = (asksProgress || frame.kind === 'closed') && this.answeredStreams.delete(stream);
+    this.handle(Input.stream, -1, stream, frame);
+    const at = asksProgress && isServed && this.serves ? this.answering() : null;
+    if (at !== null) this.world.invariants.answers.onProgressAsked(at, this.answeredStreams.has(stream));
   }
 
   protected onSynced(completion: SyncCompletion, cause: number): void {
@@ -364,11 +374,13 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   sendWatch(stream: number, response: WatchResponse): void {
+    this.answeredStreams.add(stream);
     this.faces?.answers.sendWatch(stream, response);
     this.transport.watches.toClient(stream, { kind: 'response', response });
   }
 
   closeWatch(stream: number, reason: string): void {
+    this.answeredStreams.delete(stream);
     this.faces?.answers.closeWatch(stream, reason);
     this.transport.watches.toClient(stream, { kind: 'closed', reason });
   }

@@ -14,6 +14,7 @@ import { Snapshotter } from '../../core/storage/snap/snapshotter.ts';
 import { Wal } from '../../core/storage/wal/wal.ts';
 import { SimpleTokens } from '../../core/store/auth/tokens.ts';
 import { Lessor } from '../../core/store/lease/lessor.ts';
+import { WatchStream } from '../../core/store/watch/watch_stream.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import { BookedTokens } from '../../sim/etcd/answers.ts';
 import { type OpenRun, openRun } from '../../sim/etcd/run.ts';
@@ -237,6 +238,20 @@ describe('a mistake that has done no harm yet', () => {
       vi.spyOn(Watches.prototype, 'onWaitTimeout').mockImplementation(nothing);
       expect(found(4, { workload })).toMatch(/^duties: for 0.3 s c1 waits on, though its time is up/);
     });
+  });
+
+  it('a request for progress that gets no answer', () => {
+    const workload: Scenario['workload'] = function* (client) {
+      yield* client.put('a', 'b');
+      yield* client.sleep(2500);
+      const watch = yield* client.etcd.watch({ key: fromText('a') });
+      yield* client.put('a', 'b');
+      yield* client.sleep(100);
+      yield* watch.progress();
+    };
+    expect(found(5, { workload })).toBe('');
+    vi.spyOn(WatchStream.prototype, 'requestProgress').mockReturnValue(false);
+    expect(found(5, { workload })).toMatch(/^neededRefusals: n1 does not tell how far its watchers are/);
   });
 
   it('a refusal without its reason', () => {
