@@ -56,6 +56,8 @@ function* surely(client: WorkloadClient, request: ClientRequest): Script<boolean
     const done = yield* client.etcd.call(request);
     if (done.status === 'ok') return lingers;
     if (/already|is not granted|not enabled|not found/.test(done.message)) return lingers;
+    // An attempt before has switched auth on, and nobody has signed in yet.
+    if (request.kind === 'auth_enable' && done.message.endsWith('user name is empty')) return lingers;
     lingers ||= done.status === 'unknown';
     yield* client.sleep(100);
   }

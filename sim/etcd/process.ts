@@ -249,7 +249,9 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     const isHeard = to === this.number && state?.membership.get(from) !== undefined;
     if (isFromLeader && isHeard) this.heardNs = this.world.scheduler.nowNs;
     if (type === MessageType.app) conduct.onShown(this.number, term, message.index + message.entries.length);
-    if (type === MessageType.preVote) conduct.onPreVoteAsked(this.number, from, term, this.unledNs());
+    // One about a term that has begun deposes nobody.
+    if (type === MessageType.preVote)
+      conduct.onPreVoteAsked(this.number, from, term, term > ownTerm ? this.unledNs() : Infinity);
     if (role !== 'leader') return;
     if (type === MessageType.appResp && term === ownTerm && !messageReject(message))
       conduct.onAppendAnswer(this.number, term, from, messageIndex(message));

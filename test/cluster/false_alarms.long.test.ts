@@ -10,6 +10,8 @@ it.each([
   ['all-alone', '4', 'a watcher with a filter is silent'],
   ['lease-handovers', '16', 'watchers catch up by one revision a second'],
   ['full-disk', '27', 'a segment of the log never got its name'],
+  ['auth-trespass', '3018', 'the answer to switching auth on is lost'],
+  ['one-kind-of-message', '3035', 'a pre-vote comes when its term has begun'],
   ['clock-drift', '41', 'a serializable read is older than the put of a lease’s key'],
 ])('%s %s was red without a mistake: %s', (name, seed) => {
   const { verdict } = runScenario({ scenario: findScenario(name) as Scenario, seed }).info;
