@@ -86,7 +86,7 @@ function catalogues(): Plugin {
 function catalogueModule(language: string): string {
   const file = readFileSync(new URL(`languages/${language}.json`, import.meta.url), 'utf8');
   const sections = JSON.parse(file) as Record<string, Record<string, string>>;
-  const own = Object.entries({ ...sections['page'], ...sections['lessons'] }).map(
+  const own = Object.entries({ ...sections['page'], ...sections['lessons'], ...sections['stories'] }).map(
     ([english, message]) => [keyOf(english), message] as const,
   );
   const said = Object.entries({ ...sections['simulator'], ...sections['pieces'] });

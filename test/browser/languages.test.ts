@@ -35,6 +35,32 @@ describePage('the language of the page', (stage) => {
     await page.close();
   });
 
+  it('is that of scenarios and known bugs, too, which are found by words of either language', async () => {
+    const { page, errors } = await stage.browser.open(`${stage.home}?lang=zh#scenario=alchemy&seed=1`, still);
+    const english = /\b[a-z]{2,} [a-z]{2,} [a-z]{2,}\b/;
+    await page.waitForSelector('.try li');
+    expect(await page.locator('.error').innerText()).toContain('没有场景 "alchemy"');
+    expect(await page.locator('.try').innerText()).not.toMatch(english);
+    for (const words of ['草率', 'careless']) {
+      await page.locator('.find').fill(words);
+      expect(await page.locator('.try a').count()).toBe(1);
+    }
+    await page.locator('a[href="#gallery"]').click();
+    await page.waitForSelector('.exhibit');
+    expect(await page.locator('.gallery').innerText()).not.toMatch(english);
+    for (const words of ['bookmark overtakes', '跑到了事件前面']) {
+      await page.locator('.find').fill(words);
+      expect(await page.locator('.exhibit').count()).toBe(1);
+    }
+    await page.locator('.exhibit-title a').click();
+    await page.waitForSelector('.story');
+    expect((await page.locator('.story > :not(pre), .run-name p').allTextContents()).join('\n')).not.toMatch(
+      english,
+    );
+    expect(errors).toEqual([]);
+    await page.close();
+  });
+
   it('changes in the middle of a lesson, which stays where it is', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#lesson=leader&step=2&lang=en`, still);
     await page.locator('.lesson-show').click();

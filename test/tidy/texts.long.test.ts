@@ -1,6 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { missingBugs, plantedBugs } from '../../scenarios/bugs/registry.ts';
+import { allStories, unlisted } from '../../scenarios/catalogue.ts';
 import { root } from './sources.ts';
 import { textsOfSources } from './texts.ts';
 
@@ -10,9 +12,33 @@ const sectionsOf = (language: string): Record<string, Record<string, string>> =>
     Record<string, string>
   >;
 
-const found = textsOfSources();
+/** What scenarios and known bugs say of themselves, from their records: if it has a word, and no other section has it. */
+function textsOfStories(): string[] {
+  const { stories: _, ...others } = sectionsOf('zh');
+  return [
+    ...[...allStories, ...unlisted].map(({ sentence }) => sentence),
+    ...plantedBugs.flatMap((bug) => [
+      bug.title,
+      bug.source,
+      bug.versions,
+      bug.cause,
+      bug.guarantee,
+      bug.check,
+      bug.missed,
+      bug.lesson,
+    ]),
+    ...plantedBugs.flatMap(({ script }) => script?.schedule ?? []),
+    ...missingBugs.flatMap(({ title, why }) => [title, why]),
+  ].filter(
+    (english) =>
+      /\b(?!etcd|raft|bbolt)[a-z]{2,}\b/.test(english) &&
+      Object.values(others).every((texts) => !(english in texts)),
+  );
+}
 
-it.each(['page', 'lessons', 'simulator'] as const)(
+const found = { ...textsOfSources(), stories: textsOfStories() };
+
+it.each(['page', 'lessons', 'simulator', 'stories'] as const)(
   'viz/languages/zh.json has under "%s" every text of the sources, and no other',
   (section) => {
     const known = sectionsOf('zh')[section] ?? {};

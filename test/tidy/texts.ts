@@ -66,6 +66,12 @@ const isProse = ({ text }: Literal): boolean =>
 const judging =
   /^scenarios\/workloads\/|^sim\/(?:checkers\/(?!history\/)|(?:etcd\/(?:invariants|cluster|conduct|liveness|quorums|finale|history_verdict|run)|system\/(?:run|world)|programs\/run|faults\/(?:clock|process|disk|network|client))\.ts)/;
 
+/** A worker has no catalogue, so what it throws at a link or a file that it can't use is matched like a violation. */
+const refusing =
+  /^viz\/(?:worker|model|live)\/|^sim\/(?:trace\/(?:codec|json_lines|run_info)|faults\/check|etcd\/knobs)\.ts/;
+const isThrown = ({ within }: Literal): boolean =>
+  within.some((node) => node.type === 'ThrowStatement' || nameOf(node['callee']).endsWith('Error'));
+
 const unique = (literals: readonly Literal[]): string[] => [...new Set(literals.map(({ text }) => text))];
 
 export function textsOfSources(): Record<'page' | 'lessons' | 'simulator' | 'unmarked', string[]> {
@@ -79,9 +85,12 @@ export function textsOfSources(): Record<'page' | 'lessons' | 'simulator' | 'unm
   return {
     page: unique(page.filter(isMarked)),
     lessons: unique(lessons.filter(isText)),
-    simulator: unique(
-      of((path) => judging.test(path)).filter((each) => isProse(each) && !isForAuthors(each)),
-    ),
+    simulator: unique([
+      ...of((path) => judging.test(path)).filter((each) => isProse(each) && !isForAuthors(each)),
+      ...of((path) => refusing.test(path)).filter(
+        (each) => isProse(each) && isThrown(each) && !isMarked(each),
+      ),
+    ]),
     unmarked: unique(
       [...page.filter((each) => !isMarked(each)), ...lessons.filter((each) => !isText(each))].filter(
         (each) =>

@@ -1,7 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import { decodeColumns } from '../../sim/trace/codec.ts';
 import { kindSchemas, roleNames } from '../../sim/trace/kinds.ts';
 import { groupNames } from '../../viz/model/messages.ts';
-import { keyOf, plainName, t, translated } from '../../viz/model/text.ts';
+import { keyOf, plainName, reasonOf, t, translated } from '../../viz/model/text.ts';
+import { requestOf } from '../../viz/worker/requests.ts';
+import { parsedResults } from '../../viz/worker/swarm_report.ts';
 import { inChinese, sectionsOf } from './languages.ts';
 
 const chinese = sectionsOf('zh');
@@ -17,8 +20,8 @@ describe('a catalogue', () => {
   });
 
   it('has no two texts under one key', () => {
-    const { page = {}, lessons = {} } = chinese;
-    const all = Object.keys({ ...page, ...lessons });
+    const { page = {}, lessons = {}, stories = {} } = chinese;
+    const all = Object.keys({ ...page, ...lessons, ...stories });
     expect(new Set(all.map(keyOf)).size).toBe(all.length);
     expect(
       Object.keys(page).filter((english) => english in lessons && lessons[english] !== page[english]),
@@ -49,6 +52,29 @@ describe('a text', () => {
       'n2 是任期 4 的领导人，但它的日志中没有该条目：任期 3 的条目 57 在任期 3 就已提交',
       'get(x) = "held by c2"［c4］，从 1 ms 至 2 ms',
       'n2 异常终止：“applying entry 70 after 21”',
+    ]);
+  });
+
+  it('that a worker throws at a link or a file is told in Chinese', () => {
+    const spec = { scenario: 'calm-days', seed: '1', options: {} };
+    const mistakes = [
+      () => requestOf({ ...spec, scenario: 'no such thing' }),
+      () => requestOf({ ...spec, options: { members: 0 } }),
+      () => parsedResults('my own results', '[]\n'),
+      () => decodeColumns(new TextEncoder().encode('a letter to a friend'), true),
+    ];
+    const told = (mistake: () => unknown): string => {
+      try {
+        return `no error: ${typeof mistake()}`;
+      } catch (error) {
+        return reasonOf(error);
+      }
+    };
+    expect(inChinese(() => mistakes.map(told))).toEqual([
+      expect.stringMatching(/^没有场景 "no such thing"；可用的有：\n.*calm-days/),
+      expect.stringMatching(/^“members”：应为 1 到 \d+ 之间的整数，实际为“0”$/),
+      '“my own results”：第 1 行：应为 `detcd swarm` 写出的一行，实际不是',
+      expect.stringMatching(/^这不是 detcd 的轨迹：开头应为/),
     ]);
   });
 

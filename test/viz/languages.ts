@@ -5,7 +5,7 @@ import { keyOf, type Language, type Message, speak } from '../../viz/model/text.
 import { languageOf } from '../../viz/model/translator.ts';
 
 type Texts = Readonly<Record<string, string>>;
-export type Sections = Partial<Record<'page' | 'lessons' | 'simulator' | 'pieces', Texts>>;
+export type Sections = Partial<Record<'page' | 'lessons' | 'stories' | 'simulator' | 'pieces', Texts>>;
 
 export function sectionsOf(language: string): Sections {
   return JSON.parse(
@@ -34,9 +34,9 @@ let chinese: Language | undefined;
 
 export function inChinese<Result>(work: () => Result): Result {
   if (chinese === undefined) {
-    const { page, lessons, simulator, pieces } = sectionsOf('zh');
+    const { page, lessons, stories, simulator, pieces } = sectionsOf('zh');
     chinese = languageOf({
-      messages: compiled('zh', { ...page, ...lessons }, keyOf),
+      messages: compiled('zh', { ...page, ...lessons, ...stories }, keyOf),
       simulator: compiled('zh', { ...simulator, ...pieces }),
     });
   }

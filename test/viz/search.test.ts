@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Kind } from '../../sim/trace/kinds.ts';
+import { inChinese } from './languages.ts';
 import { Finder, modelOf, parseQuery, tableCells, tableColumns, tableEvents } from './page_model.ts';
 import { headOf, TraceStory } from './story.ts';
 import { syntheticRun } from './synthetic_trace.ts';
@@ -36,6 +37,15 @@ describe('search', () => {
     ['nothing-like-it', []],
   ])('%s', (text, events) => {
     expect(find(text)).toEqual(events);
+  });
+
+  it.each([
+    ['投票请求', [vote, vote + 1]],
+    ['type：投票，快照', [vote, vote + 1]],
+    ['kind:丢弃', [drop]],
+    ['type:vote', [vote, vote + 1]],
+  ])('in Chinese: %s', (text, events) => {
+    expect(inChinese(() => find(text))).toEqual(events);
   });
 
   it('finds no text that runs from one text into the next', () => {

@@ -76,7 +76,7 @@ export function plainName(name: string): string {
   return name.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
 }
 
-/** Why something failed, for people. */
+/** Why something failed, for people. A worker knows no catalogue: the first line of what it says is translated when the page tells of it. */
 export function reasonOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  return (error instanceof Error ? error.message : String(error)).replace(/.*/, translated);
 }

@@ -127,7 +127,7 @@ function swarmParts(report: SwarmReport): Child[] {
         {},
         green ? t`\u2713 Green: every guarantee held in ${count(report.runs)} runs` : t`\u2717 Red`,
       ),
-      green ? null : h('ul', {}, ...red.map((reason) => h('li', {}, reason))),
+      green ? null : h('ul', {}, ...red.map((reason) => h('li', {}, translated(reason)))),
     ),
     figures(report),
     ...titled(t`Failures`, failures.length === 0 ? null : failureList(failures)),

@@ -3,14 +3,18 @@ import { inSeconds, momentText } from '../../sim/trace/moment_text.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import type { RunParts } from '../lessons/player.ts';
 import { ask } from '../model/run_source.ts';
-import { t, translated } from '../model/text.ts';
+import { later, t, translated } from '../model/text.ts';
 import type { Exhibit, Gallery } from '../model/worker_protocol.ts';
 import { showViolation } from '../panels/violation_panel.ts';
 import { languageSwitch, logo } from './header.ts';
 
 /** Every known bug as a card, with a filter by family and words. One click runs its script. */
 export function galleryPage(gallery: Gallery): HTMLElement {
-  const { exhibits, missing, totals } = gallery;
+  const { missing, totals } = gallery;
+  const exhibits = gallery.exhibits.map((each) => ({
+    ...retold(each),
+    words: `${textOf(each)} ${textOf(retold(each))}`,
+  }));
   const list = h('ul', { class: 'exhibits' });
   const found = h('p', { class: 'found', role: 'status' });
   const search = h('input', {
@@ -25,11 +29,11 @@ export function galleryPage(gallery: Gallery): HTMLElement {
     const shown = exhibits.filter(
       (exhibit) =>
         (family === null || familyOf(exhibit) === family) &&
-        words.every((word) => textOf(exhibit).includes(word)),
+        words.every((word) => exhibit.words.includes(word)),
     );
     replaceChildren(list, ...shown.map(card));
     found.textContent =
-      shown.length === exhibits.length ? totals : t`${shown.length} of ${exhibits.length} bugs`;
+      shown.length === exhibits.length ? translated(totals) : t`${shown.length} of ${exhibits.length} bugs`;
   };
   const filters = filterButtons(exhibits, (chosen) => {
     family = chosen;
@@ -62,7 +66,7 @@ export function galleryPage(gallery: Gallery): HTMLElement {
               'ul',
               { class: 'missing' },
               ...missing.map(({ code, title, why }) =>
-                h('li', {}, h('strong', {}, `${code}  ${title}. `), why),
+                h('li', {}, h('strong', {}, `${code}  ${translated(title)}. `), translated(why)),
               ),
             ),
           ]),
@@ -70,8 +74,23 @@ export function galleryPage(gallery: Gallery): HTMLElement {
   );
 }
 
+/** In the reader's language. `check` stays: it is a name, by which the violation is found. */
+export function retold(exhibit: Exhibit): Exhibit {
+  const { source, script, chance } = exhibit;
+  const told = ['versions', 'title', 'cause', 'guarantee', 'missed', 'lesson'] as const;
+  return {
+    ...exhibit,
+    ...Object.fromEntries(told.map((field) => [field, translated(exhibit[field])])),
+    source: source === 'none' ? source : translated(source),
+    script: script && { ...script, schedule: script.schedule.map(translated) },
+    chance: chance && translated(chance),
+  };
+}
+
 function textOf({ id, code, title, source, versions, cause, guarantee, check, lesson }: Exhibit): string {
-  return [id, code ?? '', title, source, versions, cause, guarantee, check, lesson].join(' ').toLowerCase();
+  return [id, code ?? '', title, source, versions, cause, guarantee, check, translated(check), lesson]
+    .join(' ')
+    .toLowerCase();
 }
 
 function filterButtons(exhibits: readonly Exhibit[], choose: (family: string | null) => void): HTMLElement {
@@ -96,7 +115,7 @@ function filterButtons(exhibits: readonly Exhibit[], choose: (family: string | n
     { class: 'filters', role: 'group', 'aria-label': t`Family` },
     button(t`all`, null, exhibits.length),
     ...present.map(([letter, name]) =>
-      button(name, letter, exhibits.filter((exhibit) => familyOf(exhibit) === letter).length),
+      button(translated(name), letter, exhibits.filter((exhibit) => familyOf(exhibit) === letter).length),
     ),
   );
 }
@@ -119,7 +138,7 @@ function card(exhibit: Exhibit): HTMLElement {
     h(
       'dl',
       { class: 'facts' },
-      ...fact(t`caught by`, check),
+      ...fact(t`caught by`, translated(check)),
       ...(chance === null ? [] : fact(t`by chance`, chance)),
       ...fact(t`name`, id),
     ),
@@ -127,7 +146,8 @@ function card(exhibit: Exhibit): HTMLElement {
 }
 
 /** The story of a known bug beside its run: promised, the mistake, done, happened, lesson. As `detcd bugs run` tells it. */
-export function attachStory(parts: RunParts, exhibit: Exhibit): void {
+export function attachStory(parts: RunParts, english: Exhibit): void {
+  const exhibit = retold(english);
   const { session } = parts;
   const { violations } = session.model.info.verdict;
   const at = Math.max(
@@ -142,7 +162,7 @@ export function attachStory(parts: RunParts, exhibit: Exhibit): void {
     h('p', { class: 'lesson-where' }, h('a', { href: '#gallery' }, t`Known bugs`)),
     h('h2', { id: 'story-title' }, exhibit.code === null ? '' : `${exhibit.code}  `, exhibit.title),
     h('p', { class: 'quiet' }, t`${exhibit.source}; versions: ${exhibit.versions}`),
-    ...part(t`Promised`, h('p', {}, translated(exhibit.guarantee))),
+    ...part(t`Promised`, h('p', {}, exhibit.guarantee)),
     ...part(t`The mistake`, h('p', {}, exhibit.cause)),
     ...part(
       t`What was done`,
@@ -169,7 +189,7 @@ export function attachStory(parts: RunParts, exhibit: Exhibit): void {
   parts.page.classList.add('with-story');
   parts.side.prepend(panel);
   if (seen !== undefined) show();
-  parts.announce(`${exhibit.title}. ${seen?.sentence ?? ''}`);
+  parts.announce(`${exhibit.title}. ${translated(seen?.sentence ?? '')}`);
 }
 
 function part(title: string, ...children: readonly (HTMLElement | null)[]): HTMLElement[] {
@@ -205,14 +225,14 @@ export function exhibitAddress({ id, script }: Exhibit): string | null {
 
 /** Families by the first letter of a bug's code, in the order of the list. */
 export const families: readonly (readonly [letter: string, name: string])[] = [
-  ['B', 'storage'],
-  ['W', 'watch'],
-  ['L', 'leases'],
-  ['A', 'auth'],
+  ['B', later('storage')],
+  ['W', later('watch')],
+  ['L', later('leases')],
+  ['A', later('auth')],
   ['R', 'raft'],
-  ['D', 'disk'],
+  ['D', later('disk')],
   ['J', 'Jepsen'],
-  ['', 'only planted'],
+  ['', later('only planted')],
 ];
 
 export function familyOf({ code }: Pick<Exhibit, 'code'>): string {

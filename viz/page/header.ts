@@ -27,7 +27,7 @@ export function header(session: Session, actions: HeaderActions, search: HTMLEle
       'div',
       { class: 'run-name' },
       h('h1', {}, info.scenario),
-      h('p', { title: info.sentence }, info.sentence),
+      h('p', { title: translated(info.sentence) }, translated(info.sentence)),
     ),
     counts(session),
     verdict(session),

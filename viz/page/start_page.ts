@@ -106,10 +106,13 @@ function linksTo(scenarios: readonly CatalogueEntry[]): readonly StoryLink[] {
     name,
     words: sentence,
   }));
-  const broken = brokenRuns
-    .filter(isThere)
-    .map(({ href, name, words }) => ({ href, name: translated(name), words: translated(words) }));
-  return [...broken.toReversed(), ...stories];
+  return [
+    ...brokenRuns
+      .filter(isThere)
+      .toReversed()
+      .map(({ href, name, words }) => ({ href, name: translated(name), words })),
+    ...stories,
+  ];
 }
 
 /** A beginner, a teacher, somebody with a failure, somebody with a swarm's report: one click each. */
@@ -204,7 +207,7 @@ function icon(path: string): SVGElement {
   );
 }
 
-/** Everything that can be run here, found by words. */
+/** Everything that can be run here, found by words of the reader's language, or English ones. */
 function catalogueOf(links: readonly StoryLink[]): HTMLElement {
   const list = h('ul', { class: 'try' });
   const found = h('p', { class: 'found', role: 'status' });
@@ -217,12 +220,12 @@ function catalogueOf(links: readonly StoryLink[]): HTMLElement {
   const render = (): void => {
     const words = search.value.toLowerCase().split(/\s+/).filter(Boolean);
     const shown = links.filter(({ name, words: sentence }) =>
-      words.every((word) => `${name} ${sentence}`.toLowerCase().includes(word)),
+      words.every((word) => `${name} ${sentence} ${translated(sentence)}`.toLowerCase().includes(word)),
     );
     replaceChildren(
       list,
       ...shown.map(({ href, name, words: sentence }) =>
-        h('li', {}, h('a', { href }, name), h('span', {}, sentence)),
+        h('li', {}, h('a', { href }, name), h('span', {}, translated(sentence))),
       ),
     );
     found.textContent =
@@ -248,12 +251,7 @@ function catalogueOf(links: readonly StoryLink[]): HTMLElement {
 
 /** Never a stack. */
 function errorBox({ name, reason }: Mistake): HTMLElement {
-  return h(
-    'div',
-    { class: 'error', role: 'alert' },
-    h('strong', {}, `\u2717 ${name}`),
-    h('p', {}, translated(reason)),
-  );
+  return h('div', { class: 'error', role: 'alert' }, h('strong', {}, `\u2717 ${name}`), h('p', {}, reason));
 }
 
 // --- live runs

@@ -193,7 +193,7 @@ class LookSource {
     const worker = new Made();
     worker.addEventListener('message', ({ data }: MessageEvent<WorkerMessage>) => {
       if (data.type === 'look') this.heard(data);
-      else if (data.type === 'error') this.heard(data.text);
+      else if (data.type === 'error') this.heard(translated(data.text));
     });
     worker.addEventListener('error', (event) => {
       this.heard(event.message || t`the worker that runs scenarios could not be started`);

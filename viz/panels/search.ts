@@ -8,7 +8,7 @@ import type { Session } from '../drawing/session.ts';
 import { groupNames, typeOf } from '../model/messages.ts';
 import { keyIn } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { countWords, plainName, t } from '../model/text.ts';
+import { countWords, plainName, t, translated } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 
 const waitMs = 90;
@@ -103,7 +103,7 @@ export class SearchBar {
 
 /**
  * What the search field understands: words, all of which must occur, and `field:value` with alternatives after commas and `*`
- * for anything, as in `node:n1 type:append,vote key:/a* op:17 term:3 drop:true t:100ms..2s`.
+ * for anything, as in `node:n1 type:append,vote key:/a* op:17 term:3 drop:true t:100ms..2s`. Colons and commas may be those of a Chinese keyboard.
  */
 interface Query {
   readonly words: readonly string[];
@@ -123,14 +123,14 @@ export function parseQuery(text: string): Query {
   let [fromNs, toNs] = [-Infinity, Infinity];
   let mistake = '';
   for (const part of text.trim().toLowerCase().split(/\s+/).filter(Boolean)) {
-    const [, name = '', value = ''] = /^([a-z]+):(.*)$/.exec(part) ?? [];
+    const [, name = '', value = ''] = /^([a-z]+)[:\uff1a](.*)$/.exec(part) ?? [];
     const field = queryFields.find((known) => known === name);
     if (name === 't') {
       const range = timeRange(value);
       if (range === null)
         mistake = t`t: expected a time such as 2s or a range such as 100ms..2s, got "${value}"`;
       else [fromNs, toNs] = range;
-    } else if (field !== undefined) fields.set(field, value.split(',').filter(Boolean));
+    } else if (field !== undefined) fields.set(field, value.split(/[,\uff0c]/).filter(Boolean));
     else words.push(part);
   }
   return { words, fields, fromNs, toNs, mistake };
@@ -159,6 +159,9 @@ function matchesAny(patterns: readonly string[], text: string): boolean {
     return new RegExp(`^${parts.join('.*')}$`, 's').test(text);
   });
 }
+
+/** One searches for what the page shows, and a link that was made in English still finds it. */
+const said = (english: string): string[] => [english, translated(english)];
 
 const messageTypesMax = 256;
 /** By kind: the positions of arguments that are texts. */
@@ -228,10 +231,12 @@ export class Finder {
     const lanes = new Uint8Array(65_536);
     for (const lane of this.model.info.lanes) if (lane.name.toLowerCase().includes(word)) lanes[lane.id] = 1;
     return {
-      kinds: Uint8Array.from(kindSchemas, ({ name }) => (plainName(name).includes(word) ? 1 : 0)),
+      kinds: Uint8Array.from(kindSchemas, ({ name }) =>
+        said(plainName(name)).some((each) => each.includes(word)) ? 1 : 0,
+      ),
       types: Uint8Array.from({ length: messageTypesMax }, (_, type) => {
         const { name, words } = typeOf(type, this.model.messages.ownTypes);
-        return name.toLowerCase().includes(word) || words.includes(word) ? 1 : 0;
+        return [name.toLowerCase(), ...said(words)].some((each) => each.includes(word)) ? 1 : 0;
       }),
       lanes,
       texts: this.textHits(word),
@@ -271,8 +276,8 @@ export class Finder {
         );
         tests.push((event) => named.has(trace.lanes[event] as number));
       } else if (field === 'kind') {
-        const named = kindSchemas.map(
-          ({ name }) => matchesAny(values, name.toLowerCase()) || matchesAny(values, plainName(name)),
+        const named = kindSchemas.map(({ name }) =>
+          [name.toLowerCase(), ...said(plainName(name))].some((each) => matchesAny(values, each)),
         );
         tests.push((event) => named[trace.kinds[event] as number] === true);
       } else if (field === 'type') {
@@ -327,9 +332,7 @@ export class Finder {
 
 function isOfType(values: readonly string[], type: number, own?: readonly string[]): boolean {
   const { name, words, group } = typeOf(type, own);
-  return (
-    matchesAny(values, name.toLowerCase()) ||
-    matchesAny(values, words) ||
-    matchesAny(values, groupNames[group] ?? '')
+  return [name.toLowerCase(), ...said(words), ...said(groupNames[group] ?? '')].some((each) =>
+    matchesAny(values, each),
   );
 }

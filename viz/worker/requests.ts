@@ -41,7 +41,7 @@ export function requestOf(spec: RunSpec): RunRequest {
   const scenario = stories.find((each) => each.name === name) ?? findScenario(name);
   if (scenario === undefined) {
     const known = stories.map((each) => each.name).join(', ');
-    throw new SpecError(`there is no scenario "${name}"; there are ${known}`);
+    throw new SpecError([`there is no scenario "${name}"; there are these:`, known].join('\n'));
   }
   if (!/^\d{1,16}$/.test(seed)) throw new SpecError(`seed: expected a whole number, got "${seed}"`);
   const bugs = (options.bugs ?? []).map((bug) => {

@@ -2,10 +2,12 @@ import { describe, expect, it } from 'vitest';
 import { plantedBugs } from '../../../scenarios/bugs/registry.ts';
 import { findScenario } from '../../../scenarios/catalogue.ts';
 import { linkWords, sourceOf } from '../../../viz/model/run_source.ts';
-import { exhibitAddress, families, familyOf } from '../../../viz/page/gallery.ts';
+import { translated } from '../../../viz/model/text.ts';
+import { exhibitAddress, families, familyOf, retold } from '../../../viz/page/gallery.ts';
 import { galleryForPage } from '../../../viz/worker/requests.ts';
+import { inChinese } from '../languages.ts';
 
-const { exhibits } = galleryForPage();
+const { exhibits, totals } = galleryForPage();
 
 describe('the gallery', () => {
   it('has every planted bug, in a family', () => {
@@ -22,6 +24,26 @@ describe('the gallery', () => {
       expect(findScenario(script.scenario), script.scenario).toBeDefined();
       expect(script.schedule.length).toBeGreaterThan(0);
     }
+  });
+
+  it('is Chinese in every part of every story, and in what the hunt found', () => {
+    const texts = inChinese(() =>
+      exhibits
+        .map(retold)
+        .flatMap(({ title, cause, guarantee, check, missed, lesson, chance, script }) => [
+          title,
+          cause,
+          guarantee,
+          translated(check),
+          missed,
+          lesson,
+          ...(chance === null ? [] : [chance]),
+          ...(script?.schedule ?? []),
+        ]),
+    );
+    expect(
+      [...texts, inChinese(() => translated(totals))].filter((text) => !/\p{Script=Han}/u.test(text)),
+    ).toEqual([]);
   });
 
   it('survives being sent by a worker', () => {
