@@ -1,9 +1,57 @@
+import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { accessProblems } from './access.ts';
 import { axeViolations } from './axe.ts';
+import { drawn } from './browser.ts';
 import { describePage } from './page_stage.ts';
 
 const leader = '.ring-machines [aria-label*="leader"]';
+
+/** What a reader of a phone would miss: type under 11 pixels, machines that touch, buttons of the lesson that are covered or out of sight. */
+async function hardToRead(page: Page): Promise<string[]> {
+  await page.waitForSelector('.ring-machines circle:visible');
+  await drawn(page);
+  return page.evaluate(`(() => {
+    const all = (selector) => [...document.querySelectorAll(selector)].filter((each) => each.getBoundingClientRect().width > 0);
+    const small = all('.ring-words text').filter((text) => text.getAttribute('font-size') * text.getScreenCTM().a < 11);
+    const discs = all('.ring-machines circle');
+    const apart = (a, b) => Math.hypot(a.cx.baseVal.value - b.cx.baseVal.value, a.cy.baseVal.value - b.cy.baseVal.value);
+    const touching = discs.filter((a) => discs.some((b) => a !== b && apart(a, b) < 2 * a.r.baseVal.value));
+    const covered = all('.from-zero .choice:enabled, .lesson-show, .lesson-next').filter((button) => {
+      const { x, width, bottom } = button.getBoundingClientRect();
+      return !button.contains(document.elementFromPoint(x + width / 2, bottom - 3));
+    });
+    return [...small, ...touching, ...covered].map((each) => each.getAttribute('aria-label') ?? each.textContent);
+  })()`);
+}
+
+describePage('the stage on a phone', (stage) => {
+  it.each([
+    ['en', 'light'],
+    ['zh', 'dark'],
+  ])('has type that can be read, and the way on in sight: %s, %s', async (lang, theme) => {
+    const { page, errors } = await stage.browser.open('about:blank', { reducedMotion: 'reduce' });
+    await page.setViewportSize({ width: 390, height: 844 });
+    await page.goto(`${stage.home}?lang=${lang}&theme=${theme}`);
+    await page.locator('a[href="#lesson=agree"]').click();
+    for (const steps of [4, 3, 3, 2, 3]) {
+      for (let turn = 0; turn < 2 * steps; turn++) {
+        await page.waitForSelector(turn % 2 === 0 ? '.choice:enabled' : '.lesson-answer');
+        expect(await hardToRead(page), page.url()).toEqual([]);
+        await page.locator(turn % 2 === 0 ? '.lesson-show' : '.lesson-next').click();
+      }
+      await page.locator('.lesson-turn a').click();
+    }
+    // With five logs, the second of two runs, and outside of a lesson.
+    for (const link of ['lesson=figure-8&step=2', 'lesson=prevote&step=3', 'live=on&members=5&stage']) {
+      await page.goto(`${stage.home}?lang=${lang}#${link}`);
+      await page.reload();
+      expect(await hardToRead(page), link).toEqual([]);
+    }
+    expect([...(await accessProblems(page)), ...(await axeViolations(page)), ...errors]).toEqual([]);
+    await page.close();
+  });
+});
 
 describePage('the stage', (stage) => {
   it('a click crashes the leader of a live run, and the election is slow enough to be seen', async () => {

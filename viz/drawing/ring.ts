@@ -89,6 +89,75 @@ interface RingView {
   readonly plain: Plain | null;
   /** False where there is no room for them. */
   readonly hasLogs?: boolean;
+  /** See `phoneShape`. */
+  readonly phone?: number | undefined;
+}
+
+// --- where things stand, in the units of the picture
+
+interface Cast {
+  readonly machines: number;
+  readonly logs: number;
+  readonly isPlain: boolean;
+}
+
+interface Plan {
+  readonly viewBox: string;
+  /** Of the ring and its clients. */
+  readonly width: number;
+  readonly middleY: number;
+  /** From the middle to the machines. */
+  readonly reach: Point;
+  readonly radius: number;
+  readonly clientsY: number;
+  readonly logs: { readonly at: Point; readonly pitch: Point } | null;
+  /** No type is smaller. */
+  readonly typeMin: number;
+}
+
+function screenPlan({ machines, logs, isPlain }: Cast, isUpright: boolean): Plan {
+  const size = logs === 0 ? [640, 680] : isUpright ? [640, 790 + 56 * logs] : [1210, 680];
+  const at = isUpright ? { x: 130, y: 730 } : { x: 740, y: 320 - 28 * logs };
+  return {
+    viewBox: isPlain ? '-10 -20 660 720' : `0 0 ${size.join(' ')}`,
+    width: 640,
+    middleY: 300,
+    reach: { x: 240, y: 228 },
+    radius: Math.min(isPlain ? 72 : 54, 440 / machines + 2),
+    clientsY: 625,
+    logs: logs === 0 ? null : { at, pitch: { x: 56, y: 56 } },
+    typeMin: 0,
+  };
+}
+
+/** On a phone the picture's height over its width; undefined on any other screen. */
+export function phoneShape({ clientWidth, clientHeight }: Element): number | undefined {
+  return innerWidth < 600 && clientWidth > 0 ? clientHeight / clientWidth : undefined;
+}
+
+/** The screen's picture would have type of 5 to 8 pixels. Here type and machines are larger, and the ring is as flat as the room demands. */
+function phonePlan({ machines, logs, isPlain }: Cast, shape: number): Plan {
+  const [width, pitch] = [760, { x: 80, y: 38 }];
+  const radius = Math.min(isPlain ? 94 : 70, 540 / machines + 2);
+  const [margin, below] = [radius + 16, 90 + (logs === 0 ? 0 : 70 + pitch.y * logs)];
+  // An odd number of machines has none at the very bottom.
+  const reaches = 1 + (machines % 2 === 0 ? 1 : Math.cos(Math.PI / Math.max(3, machines)));
+  const fitting = (width * shape - below - 2 * margin) / reaches;
+  const reach = {
+    x: width / 2 - margin,
+    y: Math.max(machines > 5 ? 260 : 1.75 * radius, Math.min(290, fitting)),
+  };
+  const bottom = 2 * margin + reaches * reach.y;
+  return {
+    viewBox: `0 0 ${width} ${Math.round(bottom + below)}`,
+    width,
+    middleY: margin + reach.y,
+    reach,
+    radius,
+    clientsY: bottom + 24,
+    logs: logs === 0 ? null : { at: { x: 100, y: bottom + 126 }, pitch },
+    typeMin: machines > detailedMax ? 0 : Math.min(26, radius * 0.38),
+  };
 }
 
 export class Ring {
@@ -100,17 +169,16 @@ export class Ring {
   private readonly places = new Map<number, Point>();
   private readonly machines: readonly Lane[];
   private readonly clients: readonly Lane[];
-  private readonly radius: number;
   /** Of few enough members that their logs and timers can be seen. */
   private readonly isRaft: boolean;
-  private readonly logsAt: Point | null;
+  private readonly plan: Plan;
   private readonly texts: Attributes[] = [];
 
   constructor(
     element: SVGSVGElement,
     model: RunModel,
     atNs: number,
-    { palette, isUpright, plain, hasLogs: hasRoom = true }: RingView,
+    { palette, isUpright, plain, hasLogs: hasRoom = true, phone }: RingView,
   ) {
     const { members, clients, info } = model;
     const hasPrograms = info.options.programs === true;
@@ -122,22 +190,22 @@ export class Ring {
     this.machines = hasPrograms ? [...members, ...clients] : members;
     this.clients = hasPrograms ? [] : clients.slice(0, clientsShown);
     const { length } = this.machines;
-    this.radius = Math.min(plain === null ? 54 : 72, 440 / length + 2);
     this.isRaft =
       (info.messageTypes === undefined || hasPrograms) && members.length > 0 && members.length <= detailedMax;
-    const hasLogs = this.isRaft && hasRoom && plain === null;
-    this.logsAt = !hasLogs ? null : isUpright ? { x: 130, y: 730 } : { x: 740, y: 320 - 28 * members.length };
-    const size = !hasLogs ? [640, 680] : isUpright ? [640, 790 + 56 * members.length] : [1210, 680];
-    this.root.attr('viewBox', plain === null ? `0 0 ${size.join(' ')}` : '-10 -20 660 720');
+    const logs = this.isRaft && hasRoom && plain === null ? members.length : 0;
+    const cast = { machines: length, logs, isPlain: plain !== null };
+    this.plan = phone === undefined ? screenPlan(cast, isUpright) : phonePlan(cast, phone);
+    const { viewBox, width, middleY, reach, clientsY } = this.plan;
+    this.root.attr('viewBox', viewBox);
     this.machines.forEach(({ id }, at) => {
       const angle = (2 * Math.PI * at) / length;
       this.places.set(id, {
-        x: 320 + 240 * Math.sin(angle),
-        y: length === 1 ? 260 : 300 - 228 * Math.cos(angle),
+        x: width / 2 + reach.x * Math.sin(angle),
+        y: middleY - (length === 1 ? 40 : reach.y * Math.cos(angle)),
       });
     });
     this.clients.forEach(({ id }, at) =>
-      this.places.set(id, { x: (640 * (at + 0.5)) / this.clients.length, y: 625 }),
+      this.places.set(id, { x: (width * (at + 0.5)) / this.clients.length, y: clientsY }),
     );
   }
 
@@ -175,11 +243,19 @@ export class Ring {
     fill = this.palette.ink,
     weight = 500,
   ): void {
-    this.texts.push({ words, x, y, dy: '0.35em', fill, 'font-size': size, 'font-weight': weight });
+    this.texts.push({
+      words,
+      x,
+      y,
+      dy: '0.35em',
+      fill,
+      'font-size': Math.max(size, this.plan.typeMin),
+      'font-weight': weight,
+    });
   }
 
   private placeOf(lane: number): Point {
-    return this.places.get(lane) ?? { x: 320, y: 680 };
+    return this.places.get(lane) ?? { x: this.plan.width / 2, y: this.plan.clientsY + 55 };
   }
 
   private drawLinks(): void {
@@ -235,7 +311,7 @@ export class Ring {
       model: { messages, trace },
       atNs,
       palette,
-      radius,
+      plan: { radius },
     } = this;
     const rows = messagesTouching(messages, atNs, atNs + 1, 300).filter(
       (row) =>
@@ -292,7 +368,8 @@ export class Ring {
   }
 
   private drawMachines(): void {
-    const { palette, radius, plain } = this;
+    const { palette, plain } = this;
+    const { radius } = this.plan;
     const timers: Attributes[] = [];
     const discs = this.machines.map((machine) => {
       const { x: cx, y: cy } = this.placeOf(machine.id);
@@ -334,23 +411,25 @@ export class Ring {
   /** Writes into a machine's circle, and returns the same for who does not see it. */
   private label({ id, name }: Lane, state: string, term: number, ink: string): string {
     const { model, plain, atNs } = this;
-    const { x, y } = this.placeOf(id);
+    const [{ x, y }, { radius }] = [this.placeOf(id), this.plan];
+    // What is written grows with its circle.
+    const zoom = Math.max(1, radius / (plain === null ? 54 : 72));
     const own: Record<string, string> = { preCandidate: t`pre-vote`, off: t`off`, runs: t`running` };
     const words = state === 'down' && plain !== null ? t`dead` : (own[state] ?? translated(state));
     const termWords = term === 0 ? '' : t`term ${term}`;
     const copy = plain === null ? '' : copyAt(model, id, lowerBound(model.trace.timesNs, atNs + 1) - 1);
-    if (this.machines.length > detailedMax) this.write(String(id), x, y, this.radius, ink, 700);
+    if (this.machines.length > detailedMax) this.write(String(id), x, y, radius, ink, 700);
     else if (plain === null) {
-      this.write(name, x, y - 21, name.length > 4 ? 17 : 27, ink, 700);
-      this.write(words, x, y + 5, 18, ink);
-      this.write(termWords, x, y + 27, 16, ink);
+      this.write(name, x, y - 21 * zoom, (name.length > 4 ? 17 : 27) * zoom, ink, 700);
+      this.write(words, x, y + 5 * zoom, 18, ink);
+      this.write(termWords, x, y + 27 * zoom, 16, ink);
     } else {
       const lines = [name, words, termWords, copy].filter((line) => line !== '');
-      const step = lines.length > 3 ? 26 : 32;
+      const step = (lines.length > 3 ? 26 : 32) * zoom;
       lines.forEach((line, at) => {
         const isLarge = line === name || line === copy;
         const lineY = y + step * (at - (lines.length - 1) / 2);
-        this.write(line, x, lineY, isLarge ? step - 2 : 21, ink, isLarge ? 700 : 500);
+        this.write(line, x, lineY, isLarge ? step - 2 : 21 * zoom, ink, isLarge ? 700 : 500);
       });
     }
     return `${name}: ${words} ${termWords} ${copy}`.trim();
@@ -390,7 +469,9 @@ export class Ring {
       palette,
       clients,
     } = this;
-    const lettersMax = Math.floor(66 / clients.length);
+    const lettersMax = Math.floor((this.plan.typeMin > 16 ? 50 : 66) / clients.length);
+    const cut = (words: string): string =>
+      words.length > lettersMax ? `${words.slice(0, lettersMax - 1)}\u2026` : words;
     const boxes = clients.map(({ id, name }) => {
       const [{ x, y }, rows] = [this.placeOf(id), operations.rowsOf(id)];
       const next = firstEndingAfter(rows, operations.columns.endNs, atNs);
@@ -399,12 +480,7 @@ export class Ring {
       const words = call === null ? '' : this.plain === null ? call.words : translated(plainCall(call));
       const color = groupColor(palette, Group.client);
       this.write(name, x, y, 18, words === '' ? palette.ink : inkOn(color), 700);
-      this.write(
-        words.length > lettersMax ? `${words.slice(0, lettersMax - 1)}\u2026` : words,
-        x,
-        y + (this.plain === null ? 36 : 44),
-        this.plain === null ? 16 : 26,
-      );
+      this.write(cut(words), x, y + (this.plain === null ? 36 : 44), this.plain === null ? 16 : 26);
       if (this.plain !== null && words === '' && last !== undefined)
         this.write(t`heard: ${translated(plainAnswer(operations.at(last)))}`, x, y + 44, 26, palette.muted);
       const watched = this.model.rare.get(id)?.watched;
@@ -427,24 +503,29 @@ export class Ring {
   }
 
   private drawLogs(): void {
-    const { model, atNs, palette, logsAt } = this;
-    if (logsAt === null) return;
+    const { model, atNs, palette, plan } = this;
+    if (plan.logs === null) return;
+    const { at: logsAt, pitch } = plan.logs;
+    const [width, height] = [pitch.x - 8, (pitch.y * 6) / 7];
     const event = lowerBound(model.trace.timesNs, atNs + 1) - 1;
     const logs = model.members.map(({ id }) => raftLogAt(model, id, event, slots));
     const first = Math.max(1, ...logs.map(([newest]) => (newest?.index ?? 0) - slots + 2));
-    const [xOf, yOf] = [(slot: number) => logsAt.x + 56 * slot, (row: number) => logsAt.y + 56 * row];
+    const [xOf, yOf] = [
+      (slot: number) => logsAt.x + pitch.x * slot,
+      (row: number) => logsAt.y + pitch.y * row,
+    ];
     for (const slot of range(slots))
-      this.write(String(first + slot), xOf(slot) + 24, logsAt.y - 20, 16, palette.muted);
+      this.write(String(first + slot), xOf(slot) + width / 2, logsAt.y - 20, 16, palette.muted);
     this.write(t`log`, logsAt.x - 34, logsAt.y - 20, 16, palette.muted);
     this.write(
       t`dashed: written \u00b7 solid: on disk \u00b7 filled: committed`,
-      xOf(slots / 2) - 20,
-      yOf(logs.length) + 22,
+      xOf(slots / 2) - (plan.typeMin > 0 ? 40 : 20),
+      yOf(logs.length) + (pitch.y * 11) / 28,
       17,
       palette.muted,
     );
     const cells = logs.flatMap((log, row) => {
-      this.write(model.members[row]?.name ?? '', logsAt.x - 34, yOf(row) + 24, 22, palette.ink, 700);
+      this.write(model.members[row]?.name ?? '', logsAt.x - 34, yOf(row) + height / 2, 22, palette.ink, 700);
       return range(slots).map((slot) => {
         const entry = log.find(({ index }) => index === first + slot);
         const color = entry === undefined ? palette.line : termColor(palette, entry.term);
@@ -452,8 +533,8 @@ export class Ring {
         if (entry !== undefined)
           this.write(
             String(entry.term),
-            xOf(slot) + 24,
-            yOf(row) + 24,
+            xOf(slot) + width / 2,
+            yOf(row) + height / 2,
             21,
             isFilled ? inkOn(color) : palette.ink,
             600,
@@ -465,8 +546,8 @@ export class Ring {
         return {
           x: xOf(slot),
           y: yOf(row),
-          width: 48,
-          height: 48,
+          width,
+          height,
           rx: 9,
           fill: alpha(color, isFilled ? 1 : entry === undefined ? 0.4 : 0.12),
           ...line,

@@ -83,7 +83,7 @@ const agree: Lesson = {
       waits: 'somebody to store a number',
       when: asks('put x = 1'),
       camera,
-      text: 'The circles are three computers, or *machines*. Together they keep one number, called x. The box c1 is a *client*: a program that uses them. It asks one machine: *put* x = 1, which means “store 1 as x”.',
+      text: 'The circles n1, n2 and n3 are three computers, or *machines*. Together they keep one number, called x. The box c1 is a *client*: a program that uses them. It asks one machine: *put* x = 1, which means “store 1 as x”.',
       question: {
         ask: 'Which machines will have the number?',
         choices: ['Only the one that was asked', 'All three', 'None: the client keeps it'],
@@ -91,7 +91,7 @@ const agree: Lesson = {
       },
       reveal: copied(1, 3),
       answer:
-        'The dots are *messages*: what one computer sends to another. They carry the number to every machine. Now each has its own *copy* of x, so it is not lost if one of them breaks.',
+        'The dots are *messages*: what one computer sends to another. Hollow ones are replies. Messages carry the number to every machine. Now each has its own *copy* of x, so it is not lost if one of them breaks.',
       assert: {
         says: 'No machine had the number before. All three have it now.',
         holds: ({ run, at, shown }) =>
@@ -104,7 +104,7 @@ const agree: Lesson = {
       when: asks('put x = 2'),
       camera: { ...camera, beforeMs: 700 },
       text: ({ run }) =>
-        t`The lines are the *network*, on which messages travel. It can break: ${names(run, cutOff(run))} is *cut off* from the other two. It still runs, but their messages do not reach it. Now c1 asks: put x = 2.`,
+        t`The lines are the *network*, on which messages travel. It can break (red): ${names(run, cutOff(run))} is *cut off* from the other two. It still runs, but their messages do not reach it. Now c1 asks: put x = 2.`,
       question: {
         ask: ({ run }) => t`What will the copy of ${nameOf(run, away(run))} say?`,
         choices: ['x = 1', 'x = 2', 'Nothing: it forgets x'],
@@ -348,7 +348,7 @@ const term: Lesson = {
       when: event('pause'),
       camera: { ...camera, beforeMs: 600 },
       text: ({ run, at }) =>
-        t`Every election has a number, and its winner leads under that number: its *term*. ${who(run, at)} leads in term 2. Now it is cut off, and *paused*: it is not dead, but it stands still, like a laptop that was closed.`,
+        t`Every election has a number, and its winner leads under that number: its *term*. Counting starts at 2 here. ${who(run, at)} leads in term 2. Now it is cut off, and *paused*: it is not dead, but it stands still, like a laptop that was closed.`,
       question: {
         ask: 'The others will choose a new leader. In which term?',
         choices: ['Term 1', 'Term 2', 'Term 3'],
@@ -362,6 +362,7 @@ const term: Lesson = {
         holds: ({ run, at, shown }) =>
           leaderAt(run, at) === laneOf(run, at) &&
           away(run) === laneOf(run, at) &&
+          arg(run, becomes('candidate')(run, -1), 'role', 'term') === 2 &&
           termOf(run, laneOf(run, at), shown) === 2 &&
           arg(run, shown, 'role', 'term') === 3,
       },

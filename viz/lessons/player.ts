@@ -329,13 +329,6 @@ class LessonPanel {
         { class: 'lesson-question', disabled: !place.arrived },
         h('legend', {}, say(question.ask, scene)),
         ...choices,
-        revealed
-          ? null
-          : h(
-              'button',
-              { type: 'button', class: 'lesson-show', onclick: () => this.actions.choose(-1) },
-              t`Show me`,
-            ),
       ),
       revealed ? answer(step, scene, place.chosen, this.lesson.plain !== undefined) : null,
       this.turn(place),
@@ -359,8 +352,8 @@ class LessonPanel {
     );
   }
 
-  private turn({ step, chosen }: Place): HTMLElement {
-    const { goTo } = this.actions;
+  private turn({ step, chosen, arrived }: Place): HTMLElement {
+    const { goTo, choose } = this.actions;
     const last = step === this.lesson.steps.length - 1;
     return h(
       'div',
@@ -370,6 +363,13 @@ class LessonPanel {
         { type: 'button', class: 'plain', disabled: step === 0, onclick: () => goTo(step - 1) },
         t`\u2190 Back`,
       ),
+      chosen === null
+        ? h(
+            'button',
+            { type: 'button', class: 'lesson-show', disabled: !arrived, onclick: () => choose(-1) },
+            t`Show me`,
+          )
+        : null,
       h(
         'button',
         {

@@ -1,6 +1,6 @@
 /** The page that one sees without a run: what this is, and every way to a run. It is fetched only then. */
 import { h, replaceChildren, svg } from '../drawing/dom.ts';
-import { Ring } from '../drawing/ring.ts';
+import { phoneShape, Ring } from '../drawing/ring.ts';
 import { palettes } from '../drawing/theme.ts';
 import { LiveRun } from '../live/live_run.ts';
 import { busyCluster } from '../live/live_start.ts';
@@ -68,7 +68,7 @@ export function startPage(
       h(
         'p',
         { class: 'lead' },
-        t`detcd runs real servers, like those of etcd, on a simulated clock, network and disk. It breaks them on purpose, checks every answer, and can show each run again, exactly.`,
+        t`detcd runs real servers, like those of the database etcd, on a simulated clock, network and disk. It breaks them on purpose, checks every answer, and can show each run again, exactly.`,
       ),
     ),
     mistake === null ? null : errorBox(mistake),
@@ -175,7 +175,12 @@ async function runBehind(place: HTMLElement): Promise<void> {
   const go = h('button', { type: 'button', class: 'plain', onclick: () => (isPlaying = !isPlaying) });
   const draw = (): void => {
     const palette = palettes[document.documentElement.dataset['theme'] === 'dark' ? 'dark' : 'light'];
-    new Ring(picture, live.model, atNs, { palette, isUpright: false, plain: 'leaders' }).draw();
+    new Ring(picture, live.model, atNs, {
+      palette,
+      isUpright: false,
+      plain: 'leaders',
+      phone: phoneShape(picture),
+    }).draw();
     news.textContent = newsAt(live.model, atNs, 'leaders');
   };
   const turn = (nowMs: number): void => {

@@ -10,7 +10,7 @@
 import { Kind, roleNames } from '../../sim/trace/kinds.ts';
 import { momentText } from '../../sim/trace/moment_text.ts';
 import { button, h, svg } from '../drawing/dom.ts';
-import { isShown, type Plain, plainAnswer, plainCall, Ring } from '../drawing/ring.ts';
+import { isShown, phoneShape, type Plain, plainAnswer, plainCall, Ring } from '../drawing/ring.ts';
 import type { Session } from '../drawing/session.ts';
 import { palettes, type Theme } from '../drawing/theme.ts';
 import { eventSentence } from '../model/event_words.ts';
@@ -387,13 +387,16 @@ export class Stage {
     if (!picture.isConnected) return;
     const { plain } = this;
     const { pair, looking, pictures } = this;
+    if (pair !== null) pictures.dataset['looking'] = looking === this.session ? 'first' : 'second';
     // From this shape on, logs below the ring leave it larger than logs beside it.
     const isUpright = picture.clientHeight > 0.85 * picture.clientWidth;
     const view = { palette: palettes[this.theme.name], isUpright, plain, hasLogs: pair === null };
-    new Ring(picture, model, atNs, view).draw();
+    new Ring(picture, model, atNs, { ...view, phone: phoneShape(picture) }).draw();
     if (pair !== null) {
-      new Ring(this.otherPicture, pair.second.model, atNs, view).draw();
-      pictures.dataset['looking'] = looking === this.session ? 'first' : 'second';
+      new Ring(this.otherPicture, pair.second.model, atNs, {
+        ...view,
+        phone: phoneShape(this.otherPicture),
+      }).draw();
     }
     const news = newsAt(looking.model, atNs, plain);
     if (this.news.textContent !== news) this.news.textContent = news;
