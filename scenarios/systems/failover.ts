@@ -7,6 +7,8 @@
  *
  * Clients write new keys, and read the one that another wrote last. In the end they look for all that was acknowledged.
  */
+import { bytes, text } from '../../core/client/keys.ts';
+import { nsPerMs } from '../../core/limits.ts';
 import { runScenario } from '../../sim/etcd/run.ts';
 import type { Scenario, WorkloadClient } from '../../sim/etcd/scenario.ts';
 import type { Story } from '../../sim/faults/story.ts';
@@ -304,13 +306,87 @@ const staleRead: SystemScenario = {
   },
 };
 
-export const comparingLessons: readonly [Scenario, ...SystemScenario[]] = [
-  { ...oneCut, name: 'lesson-cut-etcd', workload: (client) => writesOrLooks(client, etcdStore(client)) },
+// --- what etcd does when it meets the faults of the other systems' lessons
+
+const heldRead: Scenario = {
+  ...small,
+  name: 'lesson-stale-etcd',
+  sentence: 'A follower of etcd hears late of a write, and its client reads meanwhile.',
+  durationMs: staleRead.durationMs,
+  *workload() {},
+  *nemesis(story) {
+    yield* story.sleep(readyMs + 990);
+    const [follower = 1] = story.followers();
+    story.hold([story.leader()], [follower]);
+    yield* story.sleep(50);
+    story.call(1, { kind: 'put', key: 'x', value: '1', via: story.leader() });
+    yield* story.sleep(70);
+    story.call(2, { kind: 'get', key: 'x', via: follower });
+    yield* story.sleep(180);
+    story.heal();
+  },
+};
+
+const lostClient: Scenario = {
+  ...small,
+  name: 'lesson-transfer-etcd',
+  sentence: 'A client of etcd sends a transfer and is never heard of again; another one reads both accounts.',
+  durationMs: 12_000,
+  links: { delayMinNs: 8 * nsPerMs, reorderPer10k: 0 },
+  *nemesis(story) {
+    yield* story.sleep(readyMs + 12);
+    story.partition([story.endpointOfClient(1)], [...story.members, story.endpointOfClient(2)]);
+  },
+  *workload(client) {
+    const balances = Object.entries({ a: '90', b: '110' });
+    yield* client.sleep(client.number === 1 ? readyMs : readyMs + 100);
+    const done = yield* client.etcd.txn({
+      compare: [],
+      success: balances.map(([key, value]) =>
+        client.number === 1
+          ? { kind: 'put', put: { key: bytes(key), value: bytes(value) } }
+          : { kind: 'range', range: { key: bytes(key) } },
+      ),
+      failure: [],
+    });
+    if (client.number === 1 || done.status !== 'ok') return;
+    const found = done.response.responses.flatMap((each) => (each.kind === 'range' ? each.range.kvs : []));
+    client.note(
+      'found',
+      found.map(({ value }) => Number(text(value))),
+    );
+  },
+};
+
+const deadMember: Scenario = {
+  ...small,
+  name: 'lesson-death-etcd',
+  sentence: 'A member of etcd crashes and stays away.',
+  members: 5,
+  clients: 1,
+  durationMs: 15_000,
+  *workload() {},
+  // Who and when: as in swim-death with seed 1, beside which it is shown.
+  *nemesis(story) {
+    yield* story.sleep(6773);
+    story.crash(1);
+  },
+};
+
+export const comparingLessons: readonly (Scenario | SystemScenario)[] = [
+  {
+    ...oneCut,
+    name: 'lesson-cut-etcd',
+    workload: (client: WorkloadClient) => writesOrLooks(client, etcdStore(client)),
+  },
   {
     ...oneCut,
     name: 'lesson-cut-redis',
     program: redis(quick),
-    workload: (client) => writesOrLooks(client, redisStore(client)),
+    workload: (client: Client) => writesOrLooks(client, redisStore(client)),
   },
   staleRead,
+  heldRead,
+  lostClient,
+  deadMember,
 ];

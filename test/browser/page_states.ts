@@ -109,6 +109,17 @@ export const pageStates: readonly PageState[] = [
       await waitFor(page, '.lesson-answer');
     },
   },
+  { name: 'a lesson for beginners', link: 'lesson=majority&step=2', ready: '.choice:enabled' },
+  { name: 'the stage', link: `${trace}&stage&t=2000000000`, ready: '.ring-machines circle' },
+  {
+    name: 'sharing a moment',
+    link: `${trace}&stage&t=2000000000`,
+    ready: '.ring-machines circle',
+    act: async (page) => {
+      await page.getByRole('button', { name: /^Share this moment/ }).click();
+      await waitFor(page, '.share-links');
+    },
+  },
   { name: 'known bugs', link: 'gallery', ready: '.exhibit' },
   {
     name: 'a known bug',

@@ -95,6 +95,22 @@ describePage('the stage', (stage) => {
     await page.close();
   });
 
+  it('of other systems has no roles that they lack, calls in words, and no word upon another', async () => {
+    const { page } = await stage.browser.open(`${stage.home}#lesson=gossip`, { reducedMotion: 'reduce' });
+    const words = page.locator('figure:first-child .ring-words text');
+    await page.waitForSelector('.ring-machines circle');
+    expect((await words.allTextContents()).filter((text) => /follower|running/.test(text))).toEqual(
+      Array(4).fill('running'),
+    );
+    await page.goto(`${stage.home}?next#lesson=zookeeper&step=2`);
+    await page.waitForSelector('.ring-machines circle');
+    const said = await words.allTextContents();
+    expect(said).toContain('sync');
+    // Both are held at the same place.
+    expect(said.filter((text) => /^(?:propos\w+|commit)$/.test(text))).toHaveLength(1);
+    await page.close();
+  });
+
   it('in a lesson it knows no more than was answered, and keys answer', async () => {
     const { page } = await stage.browser.open(`${stage.home}#lesson=election`, {
       reducedMotion: 'reduce',

@@ -76,6 +76,16 @@ export function plainCall({ words }: Operation): string {
   return words.replace(/^range (.*), serializable$/, 'get $1, quickly');
 }
 
+/** Other systems' calls are JSON: `{"op": "get", "path": "/x", "seen": 0}` is "get /x", `["set", "x", "1"]` is "set x 1". */
+export function shortCall(words: string): string {
+  if (!/^[[{]/.test(words)) return words;
+  const op = /"op": ("[^"]*")/.exec(words)?.[1];
+  const texts = [...words.matchAll(/("[^"]*")(:?)/g)].filter(
+    ([, text, colon]) => colon === '' && text !== op,
+  );
+  return [op ?? '', ...texts.map(([text]) => text)].join(' ').replaceAll('"', '').trim() || words;
+}
+
 /** What it has heard. */
 export function plainAnswer({ status, words, result }: Operation): string {
   if (status !== Status.ok) return later('no answer');
@@ -318,6 +328,7 @@ export class Ring {
         isShown(messages.groups[row], this.plain) &&
         (messages.outcomes[row] !== Outcome.delivered || atNs < visibleEndNs(messages, row)),
     );
+    const named: Point[] = [];
     const dots = rows.map((row) => {
       const [from, to] = [
         this.placeOf(messages.from[row] as number),
@@ -339,8 +350,11 @@ export class Ring {
       const stroke = outcome === Outcome.dropped ? palette.fault : groupColor(palette, group);
       const hasWords =
         this.plain === null ? group !== Group.heartbeat && group !== Group.client : group === Group.vote;
-      if (hasWords && rows.length <= 12 && share > 0.15 && share < 0.85)
+      const isFree = named.every(({ x, y }) => Math.abs(x - cx) > 90 || Math.abs(y - cy) > 24);
+      if (hasWords && isFree && rows.length <= 12 && share > 0.15 && share < 0.85) {
+        named.push({ x: cx, y: cy });
         this.write(messageChip(trace, messages, row).replace(/(?<=[?\uff1f]).*/, ''), cx, cy - 24, 18);
+      }
       const opacity = outcome === Outcome.dropped ? 1 - share * share : 1;
       return {
         cx,
@@ -361,7 +375,13 @@ export class Ring {
       startNs <= atNs && atNs <= endNs;
     const life = model.lives.get(id);
     const [span, gap] = [life?.roles.findLast(isNow), life?.gaps.find(isNow)?.kind];
-    const role = kind === 'client' ? 'runs' : plain === 'copies' ? '' : roleNames[span?.role ?? 0];
+    // In a system without leaders, such as gossip, nobody follows.
+    const hasRoles =
+      this.isRaft ||
+      model.info.messageTypes === undefined ||
+      [...model.lives.values()].some(({ roles }) => roles.some((each) => each.role !== Role.follower));
+    const role =
+      kind === 'client' || !hasRoles ? 'runs' : plain === 'copies' ? '' : roleNames[span?.role ?? 0];
     const state = gap ?? (span === undefined ? 'off' : (role ?? ''));
     const hasTerm = plain === null || plain === 'terms';
     return { state, term: hasTerm ? (span?.term ?? 0) : 0, sinceNs: span?.startNs ?? 0 };
@@ -477,7 +497,8 @@ export class Ring {
       const next = firstEndingAfter(rows, operations.columns.endNs, atNs);
       const [row, last] = [rows[next], rows[next - 1]];
       const call = row === undefined || operations.at(row).startNs > atNs ? null : operations.at(row);
-      const words = call === null ? '' : this.plain === null ? call.words : translated(plainCall(call));
+      const words =
+        call === null ? '' : this.plain === null ? shortCall(call.words) : translated(plainCall(call));
       const color = groupColor(palette, Group.client);
       this.write(name, x, y, 18, words === '' ? palette.ink : inkOn(color), 700);
       this.write(cut(words), x, y + (this.plain === null ? 36 : 44), this.plain === null ? 16 : 26);

@@ -2,6 +2,7 @@
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
 import {
+  arg,
   becomes,
   between,
   count,
@@ -12,7 +13,10 @@ import {
   begins,
   laneOf,
   type Lesson,
+  leaderAt,
   nameOf,
+  nsOf,
+  sent,
   operationOf,
   thereafter,
   who,
@@ -102,7 +106,11 @@ const zookeeper: Lesson = {
   id: 'zookeeper',
   title: 'ZooKeeper: a read from the past',
   summary: 'Why a quick read may be old, and what a client can do about it.',
-  runs: [{ name: 'ZooKeeper', scenario: 'lesson-stale-zookeeper', seed: '1' }],
+  runs: [
+    { name: 'with ZooKeeper', scenario: 'lesson-stale-zookeeper', seed: '1' },
+    { name: 'with etcd', scenario: 'lesson-stale-etcd', seed: '1' },
+  ],
+  sideBySide: true,
   steps: [
     {
       title: 'One server is behind',
@@ -117,7 +125,7 @@ const zookeeper: Lesson = {
       },
       reveal: noted(/^c2 found/),
       answer:
-        'A ZooKeeper server answers reads from what it has, and asks nobody. That is allowed: each client sees changes in their order, but not always the newest. etcd would have asked the leader first.',
+        'A ZooKeeper server answers reads from what it has, and asks nobody. That is allowed: each client sees changes in their order, but not always the newest.',
       assert: {
         says: 'c2 asked after c1 had its answer, and did not find x.',
         holds: ({ run, at, shown }) =>
@@ -144,6 +152,30 @@ const zookeeper: Lesson = {
           count(run, done('heal'), at, shown) === 1 && noteAt(run, shown) === 'c2 found true',
       },
     },
+    {
+      title: 'The same delay in etcd',
+      run: 1,
+      waits: 'c2 to read',
+      when: asks(/^get x/),
+      camera: { beforeMs: 150, afterMs: 40 },
+      text: 'The second cluster is etcd. Here, too, c1 has been told that x is stored, and the leader’s messages to the server of c2 are held up. c2 reads x in the usual way.',
+      question: {
+        ask: 'What does c2 hear?',
+        choices: ['x is there, after a wait', 'x is there, at once', 'There is no x, at once'],
+        right: 0,
+      },
+      reveal: itsReturn,
+      answer: ({ run, at, shown }) =>
+        t`Before every read the follower asks the leader how far it has to catch up. So the answer takes ${between(run, at, shown)}, like ZooKeeper’s with a sync.`,
+      assert: {
+        says: 'The follower asked the leader, and c2 found x after the network had healed.',
+        holds: ({ run, at, shown }) =>
+          count(run, event('return'), -1, at) === 1 &&
+          count(run, sent('MsgReadIndex'), at, shown) > 0 &&
+          count(run, done('heal'), at, shown) === 1 &&
+          operationOf(run, at)?.result === '= 1',
+      },
+    },
   ],
   end: 'A read is quick or new. ZooKeeper gives the quick one unless it is asked otherwise, etcd the new one.',
 };
@@ -152,7 +184,11 @@ const manyGroups: Lesson = {
   id: 'multiraft',
   title: 'Many raft groups: who finishes a commit?',
   summary: 'How a transaction across ranges is decided when its client has failed.',
-  runs: [{ name: 'many groups', scenario: 'multiraft-coordinators', seed: '1' }],
+  runs: [
+    { name: 'with many groups', scenario: 'multiraft-coordinators', seed: '1' },
+    { name: 'with etcd', scenario: 'lesson-transfer-etcd', seed: '1' },
+  ],
+  sideBySide: true,
   steps: [
     {
       title: 'A range is split',
@@ -198,6 +234,34 @@ const manyGroups: Lesson = {
           /ts"?: ?0\b/.test(operationOf(run, shown)?.result ?? '') && run.info.verdict.passed,
       },
     },
+    {
+      title: 'A client is lost in etcd',
+      run: 1,
+      waits: 'a client to be lost',
+      when: done('cut'),
+      camera: { beforeMs: 40, afterMs: 20 },
+      text: 'The second cluster is etcd: one group for all keys. c1 has sent a transfer between two accounts, and is lost before it has an answer. Soon c2 reads both accounts.',
+      question: {
+        ask: 'What does c2 meet?',
+        choices: [
+          'A lock, which it has to clear',
+          'All of the transfer, or none',
+          'One account changed, one not',
+        ],
+        right: 1,
+      },
+      reveal: noted(/^c2 found/),
+      answer:
+        'The whole transfer is one entry of one log. The cluster commits it without its client, so there is no lock to leave behind.',
+      assert: {
+        says: 'c1 had no answer. c2 found both accounts changed, with one request.',
+        holds: ({ run, at, shown }) =>
+          count(run, event('invoke'), -1, at) === 1 &&
+          count(run, event('invoke'), at, shown) === 1 &&
+          count(run, event('return'), -1, shown) === 1 &&
+          /\b90\b.*\b110\b/.test(noteAt(run, shown)),
+      },
+    },
   ],
   end: 'Many groups write more than one. The price is a transaction of several rounds, where etcd needs one entry: “npx detcd compare capacity”.',
 };
@@ -206,7 +270,11 @@ const gossip: Lesson = {
   id: 'gossip',
   title: 'Gossip: who is still there?',
   summary: 'How machines learn of an end without a leader, as in Consul.',
-  runs: [{ name: 'gossip', scenario: 'swim-death', seed: '1' }],
+  runs: [
+    { name: 'with gossip', scenario: 'swim-death', seed: '1' },
+    { name: 'with etcd', scenario: 'lesson-death-etcd', seed: '1' },
+  ],
+  sideBySide: true,
   steps: [
     {
       title: 'No answer',
@@ -244,6 +312,39 @@ const gossip: Lesson = {
       answer: ({ run, at, shown }) =>
         t`${who(run, shown)} does, ${between(run, at, shown)} later. Nobody votes, so this works without a majority. For the same reason two halves of a cut network each take the other for dead.`,
       assert: { says: 'Nobody ever led.', holds: ({ run }) => becomes('leader')(run, -1) < 0 },
+    },
+    {
+      title: 'The same crash in etcd',
+      run: 1,
+      waits: 'a machine to crash',
+      when: event('crash'),
+      camera: { beforeMs: 500, afterMs: 400 },
+      text: ({ run, at }) => t`The second cluster is etcd. Its ${who(run, at)} crashes at the same moment.`,
+      question: {
+        ask: 'Who declares it dead?',
+        choices: ['The leader, after a timeout', 'A majority, by a vote', 'Nobody'],
+        right: 2,
+      },
+      reveal: (run, crash) =>
+        sent(
+          'MsgHeartbeat',
+          (_, at) =>
+            arg(run, at, 'send', 'to') === laneOf(run, crash) && nsOf(run, at) > nsOf(run, crash) + 6e9,
+        )(run, crash),
+      answer: ({ run, at, shown }) =>
+        t`${between(run, at, shown)} later the leader still sends it heartbeats. It stays a member, and counts for the size of a majority, until somebody removes it.`,
+      assert: {
+        says: 'The same machine crashed at the same moment in both runs. Gossip has declared it dead; etcd’s leader still sends to it.',
+        holds: ({ run, at, shown, runs: [other = run] }) => {
+          const [crash, dead] = [event('crash')(other, -1), logged(/is dead/)(other, -1)];
+          return (
+            who(other, crash) === who(run, at) &&
+            nsOf(other, crash) === nsOf(run, at) &&
+            nsOf(other, dead) < nsOf(run, shown) &&
+            laneOf(run, shown) === leaderAt(run, shown)
+          );
+        },
+      },
     },
   ],
   end: 'With gossip everybody soon knows, and nobody is sure. A lease in etcd gives one truth and needs a majority: “npx detcd compare” shows both.',

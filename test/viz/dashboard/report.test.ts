@@ -4,8 +4,10 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { readResults } from '../../../scenarios/cli/swarm_results.ts';
 import { isResults, sourceOf } from '../../../viz/model/run_source.ts';
+import { translated } from '../../../viz/model/text.ts';
 import { failedRunAddress, spanText } from '../../../viz/page/dashboard.ts';
 import { parsedResults, swarmReport } from '../../../viz/worker/swarm_report.ts';
+import { inChinese } from '../languages.ts';
 import { resultsText } from './results.ts';
 
 const report = swarmReport({ type: 'swarm', files: [{ name: 'r.jsonl', text: resultsText() }] });
@@ -21,6 +23,13 @@ describe('the report of a swarm', () => {
     } finally {
       rmSync(folder, { recursive: true, force: true });
     }
+  });
+
+  it('says in Chinese why it is red', () => {
+    expect(inChinese(() => report.red.map(translated))).toEqual([
+      '4 次运行中有 3 次失败',
+      '“leader-isolated”在 3 次运行中从未达到这个目标：“it never did”',
+    ]);
   });
 
   it('groups failures by cause, each run with what makes it again', () => {

@@ -12,6 +12,7 @@ import { watchResume } from '../../../viz/lessons/watches.ts';
 import { translated } from '../../../viz/model/text.ts';
 import { newsAt } from '../../../viz/panels/stage.ts';
 import { inChinese } from '../languages.ts';
+import { otherSystems } from '../../../viz/lessons/other_systems.ts';
 import { checkEnd, checkLesson } from './check_lesson.ts';
 import { madeRuns } from './made_runs.ts';
 
@@ -28,6 +29,14 @@ describe('lessons', () => {
         expect(bugs.filter((bug) => !isBugId(bug))).toEqual([]);
       }
     }
+  });
+
+  it('on other systems show etcd beside each', () => {
+    expect(
+      otherSystems.map(
+        ({ sideBySide, runs }) => sideBySide === true && runs.some(({ name }) => name === 'with etcd'),
+      ),
+    ).toEqual([true, true, true, true]);
   });
 
   it('ask at every step, with different choices, one of which is right, and not always the same', () => {
