@@ -45,6 +45,25 @@ describePage('the start page', (stage) => {
     await page.close();
   });
 
+  it('that is left before its stories have come starts no cluster beside the trace that is loading', async () => {
+    stage.files.trace('next.detcd', { events: 2000 });
+    const { page, errors, requests } = await stage.browser.open('about:blank');
+    const left = page.waitForSelector('.run');
+    await page.route('**/run_worker*', async (route) => {
+      await left;
+      // Its worker may be gone by now.
+      await route.continue().catch(() => undefined);
+    });
+    await page.goto(stage.home);
+    await page.waitForSelector('.door');
+    await page.evaluate(`location.hash = 'trace=traces/next.detcd'`);
+    await left;
+    await page.waitForTimeout(3000);
+    expect(requests.filter((address) => address.includes('run_worker'))).toHaveLength(1);
+    expect(errors).toEqual([]);
+    await page.close();
+  });
+
   it('has a live cluster behind its headline, which rests for who wants less motion and ends when a beginner goes in', async () => {
     const { page, errors } = await stage.browser.open(stage.home, { reducedMotion: 'reduce' });
     await page.waitForSelector('.behind [aria-label*="leader"]');

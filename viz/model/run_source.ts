@@ -141,12 +141,12 @@ export async function runLive(request: RunSpec, progress: Progress): Promise<Uin
   throw new Error(answer.type === 'error' ? answer.text : t`the worker gave no result`);
 }
 
-/** The scenarios that can be run live; none where there is no worker. */
-export async function liveScenarios(): Promise<Pick<Catalogue, 'scenarios' | 'unlisted'>> {
+/** The scenarios that can be run live; none where there is no worker, or after `stop`. */
+export async function liveScenarios(stop?: AbortSignal): Promise<Pick<Catalogue, 'scenarios' | 'unlisted'>> {
   const none = { scenarios: [], unlisted: [] };
   if (workerClass() === undefined) return none;
   try {
-    const answer = await ask({ type: 'catalogue' }, () => undefined);
+    const answer = await ask({ type: 'catalogue' }, () => undefined, stop);
     return answer.type === 'catalogue' ? answer : none;
   } catch {
     return none;

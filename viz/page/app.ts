@@ -113,6 +113,8 @@ class App {
   private run = '';
   /** Counts loads, so that a slow one that was overtaken does not replace the newer. */
   private loads = 0;
+  /** The start page's simulator must not take a core from the trace that is opened next. */
+  private starting = new AbortController();
 
   constructor(root: HTMLElement, theme: Theme) {
     this.root = root;
@@ -227,6 +229,7 @@ class App {
   }
 
   private leave(): void {
+    this.starting.abort();
     this.shown?.close();
     this.shown = null;
     this.theme.forget();
@@ -239,7 +242,8 @@ class App {
     document.title = 'detcd';
     const { startPage } = await import('./start_page.ts');
     if (number !== this.loads) return;
-    const scenarios = liveScenarios().then((found) => found.scenarios);
+    this.starting = new AbortController();
+    const scenarios = liveScenarios(this.starting.signal).then((found) => found.scenarios);
     replaceChildren(
       this.root,
       startPage(() => this.picker.click(), scenarios, mistake),
