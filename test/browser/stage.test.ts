@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { accessProblems } from './access.ts';
 import { axeViolations } from './axe.ts';
 import { drawn } from './browser.ts';
+import { measureZoom } from './page_bars.ts';
 import { describePage } from './page_stage.ts';
 
 const leader = '.ring-machines [aria-label*="leader"]';
@@ -108,6 +109,23 @@ describePage('the stage', (stage) => {
     expect(said).toContain('sync');
     // Both are held at the same place.
     expect(said.filter((text) => /^(?:propos\w+|commit)$/.test(text))).toHaveLength(1);
+    await page.close();
+  });
+
+  it('has no styles that are worked out again for the whole page while the lanes are zoomed', async () => {
+    stage.files.trace('zoomed.detcd', { events: 8000 });
+    // The start page has the stage's styles, and they stay.
+    const { page } = await stage.browser.open(stage.home);
+    await page.waitForSelector('.door');
+    await page.evaluate(`location.hash = 'trace=traces/zoomed.detcd'`);
+    await page.waitForSelector('.facts');
+    const session = await page.context().newCDPSession(page);
+    await session.send('Performance.enable', { timeDomain: 'threadTicks' });
+    await measureZoom(page, 1e10, 60);
+    const { metrics } = await session.send('Performance.getMetrics');
+    const seconds = (of: string): number => metrics.find(({ name }) => name === of)?.value ?? Number.NaN;
+    // A share of the thread's own time, which a busy machine does not change.
+    expect(seconds('RecalcStyleDuration') / seconds('TaskDuration')).toBeLessThan(0.15);
     await page.close();
   });
 

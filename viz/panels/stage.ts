@@ -265,6 +265,7 @@ export class Stage {
 
   toggle(): void {
     const { element, host, session } = this;
+    host.lanes.closest('.run')?.classList.toggle('on-stage', !element.isConnected);
     if (element.isConnected) {
       element.remove();
       if (document.activeElement === document.body) host.lanes.querySelector<HTMLElement>('.stage')?.focus();
