@@ -1,6 +1,6 @@
 /** The page that one sees without a run: what this is, and every way to a run. It is fetched only then. */
 import { h, replaceChildren, svg } from '../drawing/dom.ts';
-import { Ring } from '../drawing/ring.ts';
+import { phoneShape, Ring } from '../drawing/ring.ts';
 import { palettes } from '../drawing/theme.ts';
 import { LiveRun } from '../live/live_run.ts';
 import { busyCluster } from '../live/live_start.ts';
@@ -68,7 +68,7 @@ export function startPage(
       h(
         'p',
         { class: 'lead' },
-        t`detcd runs real servers, like those of etcd, on a simulated clock, network and disk. It breaks them on purpose, checks every answer, and can show each run again, exactly.`,
+        t`detcd runs real servers, like those of the database etcd, on a simulated clock, network and disk. It breaks them on purpose, checks every answer, and can show each run again, exactly.`,
       ),
     ),
     mistake === null ? null : errorBox(mistake),
@@ -106,10 +106,13 @@ function linksTo(scenarios: readonly CatalogueEntry[]): readonly StoryLink[] {
     name,
     words: sentence,
   }));
-  const broken = brokenRuns
-    .filter(isThere)
-    .map(({ href, name, words }) => ({ href, name: translated(name), words: translated(words) }));
-  return [...broken.toReversed(), ...stories];
+  return [
+    ...brokenRuns
+      .filter(isThere)
+      .toReversed()
+      .map(({ href, name, words }) => ({ href, name: translated(name), words })),
+    ...stories,
+  ];
 }
 
 /** A beginner, a teacher, somebody with a failure, somebody with a swarm's report: one click each. */
@@ -172,7 +175,12 @@ async function runBehind(place: HTMLElement): Promise<void> {
   const go = h('button', { type: 'button', class: 'plain', onclick: () => (isPlaying = !isPlaying) });
   const draw = (): void => {
     const palette = palettes[document.documentElement.dataset['theme'] === 'dark' ? 'dark' : 'light'];
-    new Ring(picture, live.model, atNs, { palette, isUpright: false, plain: 'leaders' }).draw();
+    new Ring(picture, live.model, atNs, {
+      palette,
+      isUpright: false,
+      plain: 'leaders',
+      phone: phoneShape(picture),
+    }).draw();
     news.textContent = newsAt(live.model, atNs, 'leaders');
   };
   const turn = (nowMs: number): void => {
@@ -204,7 +212,7 @@ function icon(path: string): SVGElement {
   );
 }
 
-/** Everything that can be run here, found by words. */
+/** Everything that can be run here, found by words of the reader's language, or English ones. */
 function catalogueOf(links: readonly StoryLink[]): HTMLElement {
   const list = h('ul', { class: 'try' });
   const found = h('p', { class: 'found', role: 'status' });
@@ -217,12 +225,12 @@ function catalogueOf(links: readonly StoryLink[]): HTMLElement {
   const render = (): void => {
     const words = search.value.toLowerCase().split(/\s+/).filter(Boolean);
     const shown = links.filter(({ name, words: sentence }) =>
-      words.every((word) => `${name} ${sentence}`.toLowerCase().includes(word)),
+      words.every((word) => `${name} ${sentence} ${translated(sentence)}`.toLowerCase().includes(word)),
     );
     replaceChildren(
       list,
       ...shown.map(({ href, name, words: sentence }) =>
-        h('li', {}, h('a', { href }, name), h('span', {}, sentence)),
+        h('li', {}, h('a', { href }, name), h('span', {}, translated(sentence))),
       ),
     );
     found.textContent =
@@ -248,12 +256,7 @@ function catalogueOf(links: readonly StoryLink[]): HTMLElement {
 
 /** Never a stack. */
 function errorBox({ name, reason }: Mistake): HTMLElement {
-  return h(
-    'div',
-    { class: 'error', role: 'alert' },
-    h('strong', {}, `\u2717 ${name}`),
-    h('p', {}, translated(reason)),
-  );
+  return h('div', { class: 'error', role: 'alert' }, h('strong', {}, `\u2717 ${name}`), h('p', {}, reason));
 }
 
 // --- live runs
