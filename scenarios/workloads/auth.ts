@@ -2,6 +2,7 @@
  * Users whose permissions change all the time, and who try what they may and may not do, on all the ways that there are to a key.
  * `judgeAuth` holds every attempt against the permissions of its time.
  */
+import { errors } from '../../core/api/errors.ts';
 import type { RequestOp, TxnRequest, TxnResponse } from '../../core/api/kv.ts';
 import type { ClientRequest } from '../../core/api/rpcs.ts';
 import type { ByteString } from '../../core/base/bytes.ts';
@@ -57,7 +58,7 @@ function* surely(client: WorkloadClient, request: ClientRequest): Script<boolean
     if (done.status === 'ok') return lingers;
     if (/already|is not granted|not enabled|not found/.test(done.message)) return lingers;
     // An attempt before has switched auth on, and nobody has signed in yet.
-    if (request.kind === 'auth_enable' && done.message.endsWith('user name is empty')) return lingers;
+    if (request.kind === 'auth_enable' && done.message === errors.userEmpty.message) return lingers;
     lingers ||= done.status === 'unknown';
     yield* client.sleep(100);
   }
