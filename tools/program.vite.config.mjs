@@ -61,10 +61,19 @@ const requireOnlyInNode = {
       : null,
 };
 
+/** The bundler indents with tabs, 200 kB of them; no text of the sources has one at the start of a line. Lines and names stay. */
+const withoutIndentation = {
+  name: 'without-indentation',
+  generateBundle(_, files) {
+    for (const file of Object.values(files))
+      if (file.type === 'chunk') file.code = file.code.replace(/^\t+/gm, '');
+  },
+};
+
 export default defineConfig(({ mode }) => ({
   root,
   publicDir: false,
-  plugins: [listedScenarios, requireOnlyInNode],
+  plugins: [listedScenarios, requireOnlyInNode, withoutIndentation],
   ssr: { noExternal: bundled },
   build: {
     ssr: true,
