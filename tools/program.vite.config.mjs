@@ -18,7 +18,7 @@ const program = {
   hash_thread: at('core/real/security/hash_thread.ts'),
   scenario: at('scenarios/api.ts'),
   system: at('sim/system/api.ts'),
-  checkers: at('sim/checkers/api.ts'),
+  checkers: at('scenarios/cli/checkers.ts'),
   vitest: at('scenarios/cli/vitest.ts'),
   library: at('scenarios/cli/library.ts'),
 };

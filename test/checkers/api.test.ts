@@ -1,6 +1,7 @@
 /* oxlint-disable no-console -- the example in the documents prints what it found */
 import { readFileSync } from 'node:fs';
-import { expect, it, vi } from 'vitest';
+import { Readable } from 'node:stream';
+import { describe, expect, it, vi } from 'vitest';
 import {
   bagModel,
   type Call,
@@ -10,8 +11,11 @@ import {
   impossible,
   judge,
   judgeHistory,
+  judgeStream,
   type Model,
-} from '../../sim/checkers/api.ts';
+  streamedCalls,
+} from '../../scenarios/cli/checkers.ts';
+import { importsOf, sources } from '../tidy/sources.ts';
 
 const source = (path: string): string[] =>
   readFileSync(new URL(path, import.meta.url), 'utf8')
@@ -90,4 +94,58 @@ it('a look into a bag takes nothing out', () => {
     })),
   );
   expect(judgeHistory(history, bagModel, { stepsMax: 1000 }).verdict).toBe('linearizable');
+});
+
+function webStream<Item>(items: Iterable<Item>): ReadableStream<Item> {
+  return Readable.toWeb(Readable.from(items)) as ReadableStream<Item>;
+}
+
+const streams = {
+  'an iterator': <Item>(items: Iterable<Item>) => items[Symbol.iterator]() as IterableIterator<Item>,
+  'a stream of Node’s': <Item>(items: Iterable<Item>): AsyncIterable<Item> => Readable.from(items),
+  'a web stream': webStream,
+  'a web stream that can’t be iterated': <Item>(items: Iterable<Item>) => ({
+    getReader: () => webStream(items).getReader(),
+  }),
+};
+
+describe.each(Object.entries(streams))('%s', (_name, streamOf) => {
+  it('of calls is judged as their list', async () => {
+    const list = [1, 2].map((output) => ({ client: output, input: { f: 'read' }, output, start: 0, end: 1 }));
+    expect(await streamedCalls(streamOf(list))).toEqual(calls(list));
+    expect(calls(list.values())).toEqual(calls(list));
+  });
+
+  it('of text or bytes is judged as the whole, though it is cut within a character', async () => {
+    const text = ['invoke', 'ok']
+      .map((type) => `{:process 0, :type :${type}, :f :read, :value ["键" "é"]}\n`)
+      .join('');
+    const options = { model: 'registers' };
+    const whole = judge(text, options);
+    expect(whole.violations[0]?.sentence).toContain('é');
+    const bytes = Array.from(Buffer.from(text), (byte) => Uint8Array.of(byte));
+    expect(await judgeStream(streamOf(bytes), options)).toEqual(whole);
+    expect(await judgeStream(streamOf(text.split('')), options)).toEqual(whole);
+    await expect(judgeStream(streamOf([text]), { model: 'stack' })).rejects.toThrow('--model stack');
+  });
+
+  it('without an end is closed, and refused with its line', async () => {
+    let isClosed = false;
+    function* endless(): Generator<string> {
+      try {
+        for (;;) yield 'abc\n';
+      } finally {
+        isClosed = true;
+      }
+    }
+    await expect(judgeStream(streamOf(endless()), { charactersMax: 10 })).rejects.toThrow(
+      'line 3: expected an end within 10 characters, found more',
+    );
+    await vi.waitFor(() => expect(isClosed).toBe(true));
+  });
+});
+
+it('imports checkers alone, so that browsers can load it', () => {
+  const imports = sources(/^scenarios\/cli\/checkers\.ts$/).flatMap(importsOf);
+  expect(new Set(imports.map((path) => path.split('/', 2).join('/')))).toEqual(new Set(['sim/checkers']));
 });
