@@ -38,7 +38,7 @@ export interface SessionOptions {
   readonly time?: TimeText;
 }
 
-/** Checks the operations of each session one after the other, in the order of their calls. Linear, but for sorting. */
+/** Checks the operations of each session one after the other, in the order of their calls. Linear, but for sorting and those under way at once. */
 export function checkSessions(
   operations: readonly EtcdOperation[],
   options: SessionOptions = {},
@@ -49,7 +49,7 @@ export function checkSessions(
     time = milliseconds,
   } = options;
   const words = new StoreWords(time);
-  const last = new Map<string, { read: EtcdOperation | null; write: EtcdOperation | null }>();
+  const last = new Map<string, Session>();
   const violations: SessionViolation[] = [];
   const ordered = [...operations].sort(
     (a, b) => a.callNs - b.callNs || a.callSequence - b.callSequence || a.id - b.id,
@@ -59,21 +59,17 @@ export function checkSessions(
     if (outcome.status !== 'ok' || outcome.output.kind === 'error' || input.kind === 'compact') continue;
     const revision = revisionOf(outcome.output);
     if (revision === undefined || !isPromised(operation)) continue;
-    const session = last.get(sessionOf(operation)) ?? { read: null, write: null };
+    const session = last.get(sessionOf(operation)) ?? { read: null, write: null, open: [] };
     last.set(sessionOf(operation), session);
+    goOnTo(session, operation);
     for (const [guarantee, before] of [
       ['readYourWrites', session.write],
       ['monotonicReads', session.read],
     ] as const) {
-      if (before === null || answeredAt(before) <= revision || !isBefore(before, operation)) continue;
+      if (before === null || answeredAt(before) <= revision) continue;
       const sentence = `${words.name(operation)} was answered at revision ${revision}, after ${words.name(before)} at revision ${answeredAt(before)} in the same session`;
       violations.push({ guarantee, sentence, operations: [before.id, operation.id] });
       break;
-    }
-    if (hasWritten(input, outcome.output)) {
-      if (session.write === null || answeredAt(session.write) < revision) session.write = operation;
-    } else if (session.read === null || answeredAt(session.read) < revision) {
-      session.read = operation;
     }
   }
   const checks = (Object.keys(sessionGuarantees) as SessionGuarantee[]).map((guarantee): HistoryCheck => {
@@ -82,6 +78,25 @@ export function checkSessions(
     return { ...sessionGuarantees[guarantee], status: broken ? 'violated' : 'passed', detail };
   });
   return { checks, violations };
+}
+
+interface Session {
+  /** Of those that are over, the ones with the highest revision. */
+  read: EtcdOperation | null;
+  write: EtcdOperation | null;
+  /** Under way: they bind nobody yet, and must not hide one that does. */
+  open: readonly EtcdOperation[];
+}
+
+function goOnTo(session: Session, next: EtcdOperation): void {
+  for (const each of session.open) {
+    const { input, outcome } = each;
+    if (outcome.status !== 'ok' || !isBefore(each, next)) continue;
+    const kind = hasWritten(input, outcome.output) ? 'write' : 'read';
+    const before = session[kind];
+    if (before === null || answeredAt(before) < answeredAt(each)) session[kind] = each;
+  }
+  session.open = [...session.open.filter((each) => !isBefore(each, next)), next];
 }
 
 function answeredAt({ outcome }: EtcdOperation): number {

@@ -91,3 +91,33 @@ export function expectAgreement<State, Input, Output>(
   // Neither may be so rare that agreement on it means nothing.
   expect(Math.min(seen.true, seen.false)).toBeGreaterThan(histories / 20);
 }
+
+/** The same where no order is asked for. `tried` makes a history, and gives it with what the definition and the judge say: whether it is right. */
+export function expectSame(
+  histories: number,
+  tried: (draw: Draw) => readonly [history: unknown, wanted: boolean, found: boolean],
+): void {
+  const draw = drawFrom(histories);
+  const seen = { true: 0, false: 0 };
+  for (let i = 0; i < histories; i++) {
+    const [history, wanted, found] = tried(draw);
+    seen[`${wanted}`]++;
+    if (found !== wanted) throw new Error(`expected ${wanted} of ${JSON.stringify(history)}`);
+  }
+  expect(Math.min(seen.true, seen.false)).toBeGreaterThan(histories / 20);
+}
+
+export function upTo(count: number): number[] {
+  const all: number[] = [];
+  while (all.length < count) all.push(all.length);
+  return all;
+}
+
+export function subsetsOf<Item>(items: readonly Item[]): Item[][] {
+  return upTo(1 << items.length).map((bits) => items.filter((_, at) => (bits >> at) % 2 === 1));
+}
+
+export function ordersOf<Item>(items: readonly Item[]): Item[][] {
+  if (items.length === 0) return [[]];
+  return items.flatMap((first, at) => ordersOf(items.toSpliced(at, 1)).map((rest) => [first, ...rest]));
+}

@@ -7,7 +7,6 @@ import { runs } from '../../runs.ts';
 import type { Draw } from '../linearizability/histories.ts';
 import { expectAgreement, type Sample, type Told } from './definition.ts';
 
-const histories = runs(200, 30_000);
 const budget = { stepsMax: 200_000 };
 
 function operationsOf(history: readonly Told<Call, unknown>[]): ObjectOperation[] {
@@ -236,6 +235,8 @@ describe('small histories are judged as the definition says, by the search and w
   it.each(Object.keys(plain))('%s', (name) => {
     const { initial, answers, calls, lie } = plain[name] as AnyPlain;
     const model = judged[name] as Model<never, Call, unknown>;
+    // By the definition each id that nobody heard is tried eight times: 100,000 of these take over a minute.
+    const histories = runs(200, name === 'growingIdsModel' ? 30_000 : 100_000);
     const search = judgeByModel(model);
     const sample: Sample<unknown, Call, unknown> = {
       initial,

@@ -20,7 +20,8 @@ import { drawFrom } from '../linearizability/histories.ts';
 import { runs } from '../../runs.ts';
 import { type Definition, expectAgreement, hasOrder, type Sample, type Told } from '../objects/definition.ts';
 
-const histories = runs(1000, 30_000);
+const histories = runs(1000, 100_000);
+const searched = runs(250, 100_000);
 
 /** Null: a dequeue. */
 const queue: Sample<readonly string[], string | null, string | null> = {
@@ -92,7 +93,7 @@ describe('small histories of any kind are judged as the definition says', () => 
         const recorded = parseRecorded(text.map((line) => JSON.stringify(line)).join('\n'));
         return judgeRecorded(recorded, { stepsMax: 100_000 }).verdict === 'linearizable';
       },
-      histories / 4,
+      searched,
     );
   });
 
@@ -114,7 +115,7 @@ describe('small histories of any kind are judged as the definition says', () => 
         if (byRules > 0) expect(verdict).toBe('violation');
         return verdict === 'linearizable';
       },
-      histories / 4,
+      searched,
     );
   });
 
@@ -258,7 +259,7 @@ describe('small histories of any kind are judged as the definition says', () => 
           checkMembership({ first, operations, last: [] }, { stepsMax: 100_000 }).verdict === 'linearizable'
         );
       },
-      histories / 4,
+      searched,
       0,
     );
   });
