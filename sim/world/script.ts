@@ -115,6 +115,23 @@ export function wakeDelayNs(wait: Wait): number {
 /** So many scripts that were made and never begun are no plan for later. */
 const unbegunMax = 10;
 
+/** Nor is one that its maker has left alone through so many waits. Most workloads have no end at which it could be told. */
+const unbegunWaitsMax = 100;
+
+/** Takes note of a script that was made. Set only while a person's script has its turn. */
+let noteMade: ((name: string, made: Script<unknown>) => Script<unknown>) | null = null;
+
+/** The same function; but where a scenario calls it without `yield*`, that is told with the line, as it is of a client's calls. */
+export function script<Make extends (...args: never[]) => unknown>(
+  make: Make,
+  name = make.name || 'script',
+): Make {
+  return function (this: unknown, ...args: never[]): unknown {
+    const made = make.apply(this, args);
+    return noteMade !== null && isScript(made) ? noteMade(name, made) : made;
+  } as Make;
+}
+
 /**
  * A person's script, in which a forgotten `yield*` is told with its line: such a call does nothing, and the run would pass. `subject` is what the
  * script is given, a client or a story. `misuse` says what is wrong with the arguments of a call, such as `etcd.put`, or null. Throws ScriptError.
@@ -124,16 +141,29 @@ export function* strictly<Subject extends object>(
   start: (subject: Subject) => Script | undefined,
   misuse: (call: string, args: readonly unknown[]) => string | null = () => null,
 ): Script {
-  // Made at the call, for only then has their stack its line.
-  const unbegun = new Set<ScriptError>();
-  const complain = (): void => {
-    const last = [...unbegun].at(-1);
-    if (last !== undefined) throw last;
-  };
-  function* begun(script: Script<unknown>, mistake: ScriptError): Script<unknown> {
+  // Made at the call, for only then has their stack its line; each with the number of waits before it.
+  const unbegun = new Map<ScriptError, number>();
+  let waits = 0;
+  const last = (): ScriptError | undefined => [...unbegun.keys()].at(-1);
+  function* begun(made: Script<unknown>, mistake: ScriptError): Script<unknown> {
     unbegun.delete(mistake);
-    return yield* script;
+    return yield* made;
   }
+  const note = (name: string, made: Script<unknown>): Script<unknown> => {
+    if (unbegun.size >= unbegunMax) throw last();
+    const mistake = new ScriptError(`${name}(...) does nothing without yield* before it`);
+    unbegun.set(mistake, waits);
+    return begun(made, mistake);
+  };
+  const inTurn = <Result>(act: () => Result): Result => {
+    const before = noteMade;
+    noteMade = note;
+    try {
+      return act();
+    } finally {
+      noteMade = before;
+    }
+  };
   const watched = <Holder extends object>(holder: Holder, prefix = ''): Holder =>
     new Proxy(holder, {
       get(target, name) {
@@ -144,28 +174,25 @@ export function* strictly<Subject extends object>(
           const wrong = misuse(prefix + String(name), args);
           if (wrong !== null) throw new ScriptError(`${prefix}${String(name)}(...): ${wrong}`);
           const result: unknown = member.apply(target, args);
-          if (!isScript(result)) return result;
-          if (unbegun.size >= unbegunMax) complain();
-          const mistake = new ScriptError(`${String(name)}(...) does nothing without yield* before it`);
-          unbegun.add(mistake);
-          return begun(result, mistake);
+          return isScript(result) ? note(String(name), result) : result;
         };
       },
     });
-  const script = start(watched(subject));
-  for (let step = script?.next(); step?.done === false;) {
+  const own = inTurn(() => start(watched(subject)));
+  for (let step = inTurn(() => own?.next()); step?.done === false; waits++) {
     if (isScript(step.value))
-      throw [...unbegun].at(-1) ?? new ScriptError('a script is waited for by yield*, with the star');
+      throw last() ?? new ScriptError('a script is waited for by yield*, with the star');
+    for (const [mistake, since] of unbegun) if (waits - since >= unbegunWaitsMax) throw mistake;
     let answer: unknown;
     try {
       answer = yield step.value;
     } catch (error) {
-      step = script?.throw(error);
+      step = inTurn(() => own?.throw(error));
       continue;
     }
-    step = script?.next(answer);
+    step = inTurn(() => own?.next(answer));
   }
-  complain();
+  if (unbegun.size > 0) throw last();
 }
 
 function isScript(value: unknown): value is Script<unknown> {

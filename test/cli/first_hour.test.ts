@@ -1,10 +1,13 @@
 /** Mistakes that everybody makes once: none passes green, and each is one sentence with its line. */
 import { join } from 'node:path';
+import { types } from 'node:util';
 import { expect, it } from 'vitest';
-import type { Scenario } from '../../scenarios/api.ts';
+import * as api from '../../scenarios/api.ts';
+import type { EtcdClient, Scenario, Script, WorkloadClient } from '../../scenarios/api.ts';
 import { runSimTest } from '../../scenarios/cli/sim_test.ts';
 import { hosted } from '../../sim/programs/host.ts';
 import { type Programs, unique } from '../../sim/programs/scenario.ts';
+import { strictly } from '../../sim/world/script.ts';
 import { project, simulated } from '../programs/project.ts';
 import { detcdHere } from './run_here.ts';
 
@@ -16,6 +19,10 @@ const ran = (text: string) => detcdHere('run', join(project({ 'a.mjs': text }), 
 it.each([
   ["*workload(client) { client.put('a', '1'); }", 'put(...) does nothing without yield*'],
   ["*workload({ etcd }) { for (;;) etcd.get('a'); }", 'get(...) does nothing without yield*'],
+  [
+    "durationMs: 5000, *workload(client) { client.put('a', '1'); for (;;) yield* client.get('a'); }",
+    'put(...) does nothing without yield*',
+  ],
   ["*workload(client) { yield client.put('a', '1'); }", 'put(...) does nothing without yield*'],
   [
     '*workload() {}, *nemesis(story) { story.sleep(100); story.crash(1); }',
@@ -64,6 +71,54 @@ it('a test tells them, too', async () => {
   await expect(runSimTest('a', { seeds: 1 }, scenario, join(project({}), 'a.test.ts'))).rejects.toThrow(
     /first_hour\.test\.ts:\d+:\d+: put\(...\) does nothing without yield\*/,
   );
+});
+
+it('one forgotten yield* before a recipe or a helper is told, among calls that work', async () => {
+  const fill = api.script(function* fill(client: WorkloadClient): Script {
+    yield* client.put('a', '1');
+  });
+  const tried = (forgotten: string): Promise<unknown> => {
+    const scenario: Scenario = {
+      name: 'mine',
+      sentence: 'Mine.',
+      members: 1,
+      clients: 1,
+      durationMs: 5000,
+      sometimes: [],
+      nemesis: (story) => story.sleep(1),
+      *workload(client) {
+        const session = yield* api.openSession(client.etcd, 5, 4000);
+        if (session.status !== 'ok') throw new Error('no session');
+        const mutex = new api.Mutex(session.value, api.bytes('lock'));
+        const made = { lock: mutex.lock(1000), fill: fill(client), close: session.value.close(1000) };
+        for (const [name, each] of Object.entries(made)) if (name !== forgotten) yield* each;
+      },
+    };
+    return runSimTest('a', { seeds: 1 }, scenario, join(project({}), 'a.test.ts'));
+  };
+  await tried('');
+  for (const name of ['lock', 'fill', 'close'])
+    await expect(tried(name)).rejects.toThrow(
+      new RegExp(`first_hour.test.ts:\\d+:\\d+: ${name}\\(...\\) does nothing`),
+    );
+});
+
+it('no generator that detcd/scenario exports, as a recipe or its method, escapes that', () => {
+  const methods = Object.values(api).flatMap((each) =>
+    typeof each === 'function'
+      ? [
+          each,
+          ...Object.values(Object.getOwnPropertyDescriptors(each.prototype ?? {})).map(({ value }) => value),
+        ]
+      : [],
+  );
+  const bare = methods.filter((each) => types.isGeneratorFunction(each));
+  expect(bare.map(({ name }) => name)).toEqual([]);
+  const forgetting = strictly({}, function* () {
+    api.publish({} as EtcdClient, api.bytes('a'), new Map());
+    yield* [];
+  });
+  expect(() => forgetting.next()).toThrow('publish(...) does nothing');
 });
 
 /** A store that forgets, whose model is right. */
