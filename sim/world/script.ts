@@ -69,8 +69,8 @@ export class ScriptRunner {
   private turnsAtOnce = 0;
   done = false;
 
-  constructor(script: Script<unknown>) {
-    this.script = script;
+  constructor(own: Script<unknown>) {
+    this.script = own;
   }
 
   /** Resumes with the answer to the last wait. Returns the next wait, or null when the script has ended. */
