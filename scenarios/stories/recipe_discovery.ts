@@ -152,6 +152,8 @@ export const recipeDiscovery: Scenario = {
   members: 3,
   clients: 4,
   durationMs: 20_000,
+  // A watcher that catches up by one revision a second lists the dead for longer than this story allows.
+  member: { watchSyncIntervalMs: 100 },
   workload: discoveryWorkload(),
   nemesis: recipeTroubles,
   sometimes: [

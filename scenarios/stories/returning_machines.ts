@@ -12,7 +12,10 @@ const idKept = 'a removed member was not let in again under its old id';
 function* takeOut(story: Story, machine: number): Script<boolean> {
   if (story.random.chance(1, 2)) story.crash(machine);
   yield* story.untilLeader(5000, story.isUp(machine) ? 0 : machine);
-  const via = story.random.pick(story.others(machine));
+  const others = story.others(machine);
+  // Removals that got no answer may have been done.
+  if (others.length === 0) return false;
+  const via = story.random.pick(others);
   if ((yield* story.admin('removeMember', machine, via)) !== 'ok') return false;
   // A member that hears of it ends; one that was down, or cut off, knows nothing.
   yield* story.untilDown(machine, story.random.between(0, 3000));

@@ -12,6 +12,8 @@ it.each([
   ['full-disk', '27', 'a segment of the log never got its name'],
   ['auth-trespass', '3018', 'the answer to switching auth on is lost'],
   ['one-kind-of-message', '3035', 'a pre-vote comes when its term has begun'],
+  ['returning-machines', '3051', 'the last member has nobody to be removed by'],
+  ['recipe-discovery', '3060', 'watchers catch up by one revision a second'],
   ['clock-drift', '41', 'a serializable read is older than the put of a lease’s key'],
 ])('%s %s was red without a mistake: %s', (name, seed) => {
   const { verdict } = runScenario({ scenario: findScenario(name) as Scenario, seed }).info;
