@@ -14,6 +14,7 @@ it.each([
   ['one-kind-of-message', '3035', 'a pre-vote comes when its term has begun'],
   ['returning-machines', '3051', 'the last member has nobody to be removed by'],
   ['recipe-discovery', '3060', 'watchers catch up by one revision a second'],
+  ['swizzle', '3043', 'the end of a lease that was gone is guessed to have deleted a key'],
   ['clock-drift', '41', 'a serializable read is older than the put of a lease’s key'],
 ])('%s %s was red without a mistake: %s', (name, seed) => {
   const { verdict } = runScenario({ scenario: findScenario(name) as Scenario, seed }).info;

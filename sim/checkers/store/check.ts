@@ -19,9 +19,9 @@ import { type Changes, changesOf } from './changes.ts';
 import { Role } from './columns.ts';
 import { checkWithoutRevision, Compactions } from './errors_and_compactions.ts';
 import { type Finding, StoreExplainer, type StoreViolation, SubHistory } from './explain.ts';
-import { checkLeases } from './lease_order.ts';
+import { checkLeases, type LeaseClash } from './lease_order.ts';
 import { comparePastReads, PackedHistory, type PastRead } from './packed_history.ts';
-import { StoreSearch, type StoreSearchResult } from './search.ts';
+import { type Guess, StoreSearch, type StoreSearchResult } from './search.ts';
 import { Slots } from './slots.ts';
 import { Watched } from './watched.ts';
 
@@ -121,15 +121,43 @@ function judge(
   if (ahead !== undefined) return violation(explainer.readAhead(ahead.by));
   for (const i of plan.unnumbered) optionalGrant(plan, slots, i);
   const compactions = new Compactions(plan, slots);
-  const { found, order } = searchWith(plan, slots, compactions, history, budget);
+  const search = (ruledOut: readonly Guess[]) =>
+    searchWith(plan, slots, compactions, history, budget, ruledOut);
+  const { found, order } = search([]);
   if (found === null) return undecided('unknown', 'too many operations without an answer');
   const { steps } = found;
   if (found.verdict === 'violation') return violation(explainer.clash(slots, order, found), steps);
   if (found.verdict === 'unknown') return undecided('unknown', spentText(budget), steps);
-  const outOfTime =
-    checkWithoutRevision(plan, slots, compactions, plan.past) ?? checkLeases(plan, slots, found.makers);
+  const outOfTime = checkWithoutRevision(plan, slots, compactions, plan.past);
   if (outOfTime !== null) return violation(explainer.outOfTime(outOfTime), steps);
-  return { verdict: 'linearizable', detail: '', steps, finding: null, makers: found.makers };
+  const makers = fittingLeases(plan, slots, found.makers, search);
+  if (!(makers instanceof Int32Array)) return violation(explainer.outOfTime(makers), steps);
+  return { verdict: 'linearizable', detail: '', steps, finding: null, makers };
+}
+
+const guessesMax = 8;
+
+/**
+ * The search knows nothing of refusals: it may let a lease delete a key when somebody had found that lease gone. Then it is asked for another
+ * order. Returns the makers of one that fits, else what is wrong with the first.
+ */
+function fittingLeases(
+  plan: PackedHistory,
+  slots: Slots,
+  first: Int32Array,
+  search: (ruledOut: readonly Guess[]) => Searched,
+): Int32Array | LeaseClash {
+  const firstClash = checkLeases(plan, slots, first);
+  if (firstClash === null) return first;
+  const ruledOut: Guess[] = [];
+  for (let { guess } = firstClash; guess !== null && ruledOut.push(guess) <= guessesMax;) {
+    const { found } = search(ruledOut);
+    if (found?.verdict !== 'linearizable') break;
+    const clash = checkLeases(plan, slots, found.makers);
+    if (clash === null) return found.makers;
+    guess = clash.guess;
+  }
+  return firstClash;
 }
 
 /** Steps for one question of an explanation. */
@@ -171,13 +199,17 @@ function searchWith(
   compactions: Compactions,
   history: Observed,
   budget: Budget,
+  ruledOut: readonly Guess[],
 ): Searched {
   const [firstOpen] = slots.open;
   const search = (watched: Watched | null): Searched => {
     const past = watched === null ? plan.past : [...plan.past, ...watched.reads()].sort(comparePastReads);
     const order = firstOpen === undefined ? null : orderCandidates(plan, slots, history, past);
     if (firstOpen !== undefined && order === null) return { found: null, order };
-    return { found: new StoreSearch(plan, slots, order, compactions, past, watched).run(budget), order };
+    return {
+      found: new StoreSearch(plan, slots, order, compactions, past, watched).run(budget, ruledOut),
+      order,
+    };
   };
   if (firstOpen === undefined || history.watches.length === 0) return search(null);
   const withAll = search(new Watched(history.watches, plan.table, firstOpen + slots.initial));

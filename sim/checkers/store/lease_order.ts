@@ -15,6 +15,7 @@ import { judgeByModel } from '../linearizability/wing_gong_lowe.ts';
 import { Role } from './columns.ts';
 import type { RealTimeClash } from './errors_and_compactions.ts';
 import type { PackedHistory } from './packed_history.ts';
+import type { Guess } from './search.ts';
 import type { Slots } from './slots.ts';
 
 type LeaseInput = 'grant' | 'end' | 'use';
@@ -37,8 +38,13 @@ const leaseModel: Model<boolean, LeaseInput, LeaseOutput> = {
 const judgeLease = judgeByModel(leaseModel);
 const stepsMax = 100_000;
 
+export interface LeaseClash extends RealTimeClash {
+  /** The last revision that the search gave to an unanswered end of the lease: with another maker there may be no clash. */
+  readonly guess: Guess | null;
+}
+
 /** `makers`: per slot the operation that made it. */
-export function checkLeases(plan: PackedHistory, slots: Slots, makers: Int32Array): RealTimeClash | null {
+export function checkLeases(plan: PackedHistory, slots: Slots, makers: Int32Array): LeaseClash | null {
   const slotOf = new Map<number, number>();
   const byLease = new Map<LeaseId, Said[]>();
   makers.forEach((i, slot) => {
@@ -58,9 +64,17 @@ export function checkLeases(plan: PackedHistory, slots: Slots, makers: Int32Arra
     const places = new Places(plan, slots, slotOf);
     // Each bounds what the other leaves open.
     for (const operations of [places.amongRevisions(said), places.inTime(said)])
-      if (isWrong(operations)) return clashOf(lease, operations);
+      if (isWrong(operations)) return { ...clashOf(lease, operations), guess: lastGuess(said, makers) };
   }
   return null;
+}
+
+function lastGuess(said: readonly Said[], makers: Int32Array): Guess | null {
+  const ends = new Set(
+    said.filter(([, input, output]) => input === 'end' && output === undefined).map(([i]) => i),
+  );
+  const slot = makers.findLastIndex((maker) => ends.has(maker));
+  return slot < 0 ? null : { operation: makers[slot] as number, slot };
 }
 
 /** Where a revoke without an answer is said to have made a revision, one that was answered there may as well have. */

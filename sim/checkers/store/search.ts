@@ -31,6 +31,12 @@ interface StoreClash {
   readonly key: ByteString | null;
 }
 
+/** That an operation without an answer made a slot. */
+export interface Guess {
+  readonly operation: number;
+  readonly slot: number;
+}
+
 export interface StoreSearchResult {
   readonly verdict: 'linearizable' | 'violation' | 'unknown';
   readonly clash: StoreClash | null;
@@ -58,6 +64,7 @@ export class StoreSearch {
   private readonly compactions: Compactions;
   private readonly watched: Watched | null;
   private readonly makers: Int32Array;
+  private ruledOut: readonly Guess[] = [];
   private steps = 0;
   private clash: StoreClash | null = null;
   private tried: readonly number[] = [];
@@ -124,7 +131,9 @@ export class StoreSearch {
     this.fills = new Int32Array(operations).fill(-1);
   }
 
-  run(budget: Budget): StoreSearchResult {
+  /** `ruledOut`: guesses that must not be made again. */
+  run(budget: Budget, ruledOut: readonly Guess[]): StoreSearchResult {
+    this.ruledOut = ruledOut;
     const meter = new Meter(budget);
     let openAt = 0;
     const { slots } = this;
@@ -247,7 +256,7 @@ export class StoreSearch {
     const slot = slots.open[index] as number;
     this.steps++;
     const operation = entry >= 0 ? entry : this.freeMember(~entry, slot, index);
-    if (operation < 0) return false;
+    if (operation < 0 || this.isRuledOut(operation, slot)) return false;
     const user = this.fills[operation] as number;
     if (user >= 0) {
       this.blameAt(index).add(user, anyKey);
@@ -269,6 +278,11 @@ export class StoreSearch {
     store.rollBack(this.marks[index] as number);
     // What a plain one changes, if anything, is the same whatever was before.
     if (!(runs && isPlain)) this.blameFor(plan.at(operation).input, index, this.blameAt(index));
+    return false;
+  }
+
+  private isRuledOut(operation: number, slot: number): boolean {
+    for (const guess of this.ruledOut) if (guess.operation === operation && guess.slot === slot) return true;
     return false;
   }
 
