@@ -217,7 +217,7 @@ describe('an entry that can not be applied', () => {
       expect(await endOf('--skip-entry=3')).toContain(`the one over which it ended is ${index}`);
       for (const args of [[`--skip-entry=${index}`], []]) {
         const next = await start(...args);
-        expect(next.lines.join('')).toContain(`entry ${index} of term`);
+        await expect.poll(() => next.lines.join('')).toContain(`entry ${index} of term`);
         await expect.poll(() => next.served.host.state?.store.currentRevision).toBe(2);
         await next.stop();
       }
