@@ -133,3 +133,15 @@ it('two revisions with one hash are told', () => {
   });
   expect(JSON.stringify(told)).toContain('n1 gave revision 6 the hash of revision 5');
 });
+
+it('an append and the snapshots under way may be as large as their bounds, and no larger', () => {
+  const told = (more: number): string =>
+    JSON.stringify(
+      found(({ upkeep }) => {
+        upkeep.onAppendSent(1, 300 + more, 300);
+        upkeep.onSnapshotSent(1, 1 + more, 1);
+      }),
+    );
+  expect(told(0)).not.toContain('the limit');
+  expect(told(1)).toMatch(/301 bytes in one append.*2 snapshots on their way/);
+});
