@@ -32,9 +32,10 @@ const unanswered: Find = (run, after) => {
   return -1;
 };
 
-function violationLines(run: RunModel): string {
-  const found = run.info.verdict.violations.find(({ check }) => check === 'linearizability');
-  return found?.sentence ?? '';
+/** What is wrong with the first stale read after the cut. With this mistake there are others, also before it. */
+function violationOf(run: RunModel): RunModel['info']['verdict']['violations'][number] | undefined {
+  const read = operationOf(run, thereafter(done('cut'), stale)(run, -1));
+  return run.info.verdict.violations.find(({ operations: [first] }) => first === read?.id);
 }
 
 export const readIndex: Lesson = {
@@ -51,7 +52,7 @@ export const readIndex: Lesson = {
       waits: 'a follower to be cut off',
       when: done('cut'),
       camera: { beforeMs: 15, afterMs: 8 },
-      text: 'The program has a mistake here (bug local-reads): a member answers a read from its own state. Three clients write x, three read it, one of each at every member. Now a follower is cut off from the other members, but not from its clients.',
+      text: 'The program has a mistake here (bug local-reads): a member answers a read from its own state. Three clients write x, three read it. Now a follower is cut off from the other members, but not from its clients.',
       question: {
         ask: 'A client asks it for x. What comes back?',
         choices: ['An error', 'What x was when it was cut off, at once', 'The newest value, a little later'],
@@ -63,7 +64,7 @@ export const readIndex: Lesson = {
       assert: {
         says: 'The read was answered “ok”, and no order of the operations explains it.',
         holds: ({ run, shown }) =>
-          operationOf(run, shown)?.status === 0 && violationLines(run) !== '' && !run.info.verdict.passed,
+          operationOf(run, shown)?.status === 0 && violationOf(run) !== undefined && !run.info.verdict.passed,
       },
     },
     {
@@ -71,7 +72,7 @@ export const readIndex: Lesson = {
       waits: 'another read',
       when: begins(isRead),
       camera: { beforeMs: 30, afterMs: 25 },
-      text: ({ run }) => t`The checker says: ${translated(violationLines(run))}.`,
+      text: ({ run }) => t`The checker says: ${translated(violationOf(run)?.sentence ?? '')}.`,
       question: {
         ask: 'Had the read begun before that write was acknowledged, would the old value be right?',
         choices: [
@@ -88,11 +89,9 @@ export const readIndex: Lesson = {
       assert: {
         says: 'The violation names the read and a write that had returned before it began.',
         holds: ({ run }) => {
-          const violation = run.info.verdict.violations.find(({ check }) => check === 'linearizability');
-          const [read, ...others] = (violation?.operations ?? []).map((id) => run.operations.byId(id));
-          return (
-            read !== undefined && others.some((other) => other !== undefined && other.endNs < read.startNs)
-          );
+          const named = (violationOf(run)?.operations ?? []).flatMap((id) => run.operations.byId(id) ?? []);
+          const read = named.find(isRead);
+          return read !== undefined && named.some((other) => !isRead(other) && other.endNs < read.startNs);
         },
       },
     },
@@ -115,7 +114,7 @@ export const readIndex: Lesson = {
       },
       reveal: delivered('MsgReadIndexResp'),
       answer: ({ run, at, shown }) =>
-        t`A round of heartbeats: if a majority still follows it, nobody else can have committed anything that it does not know. ${between(run, at, shown)} and no write to any disk. Then the member waits until it has applied that far, and answers.`,
+        t`A round of heartbeats: if a majority still follows it, nobody else can have committed anything that it does not know. That takes ${between(run, at, shown)}, and adds nothing to the log. Then the member waits until it has applied that far, and answers.`,
       assert: {
         says: 'Between the question and its answer somebody confirmed the leader.',
         holds: ({ run, at, shown }) => count(run, delivered('MsgHeartbeatResp'), at, shown) > 0,
@@ -180,7 +179,7 @@ export const leaseExpiry: Lesson = {
       },
       reveal: thereafter(renewed, renewed),
       answer:
-        'Every 0.67 s: two renewals may be lost before it is too late. A connection proves nothing; only the leader’s clock and a renewal that reached it do.',
+        'Every 0.67 s: if one renewal is lost, the next still comes in time. A connection proves nothing; only the leader’s clock and a renewal that reached it do.',
       assert: {
         says: 'Two renewals lie a third of the lease apart.',
         holds: ({ run, shown }) => {
@@ -286,8 +285,8 @@ export const quotaAlarm: Lesson = {
       answer: ({ run, at, shown }) =>
         t`After ${count(run, stored, at - 1, shown)} writes: “${translated(operationOf(run, shown)?.result ?? '')}”. The history is there so that watches can go on and reads can look back. Somebody must say how far back is enough.`,
       assert: {
-        says: 'More was written than the quota has room for, all of it to forty keys.',
-        holds: ({ run, at, shown }) => count(run, stored, at - 1, shown) > 41,
+        says: 'Forty keys were written at least twice each, and then there was no room.',
+        holds: ({ run, at, shown }) => count(run, stored, at - 1, shown) > 2 * 40,
       },
     },
     {
@@ -317,7 +316,11 @@ export const quotaAlarm: Lesson = {
       text: 'A person deletes the keys.',
       question: {
         ask: 'Is that enough to make the file smaller?',
-        choices: ['Yes', 'No: compact, then defragment each member', 'No: the member must be set up anew'],
+        choices: [
+          'Yes, it is',
+          'No: compact, then defragment each member',
+          'No: the member must be set up anew',
+        ],
         right: 1,
       },
       reveal: thereafter(
@@ -353,7 +356,7 @@ export const quotaAlarm: Lesson = {
       },
       reveal: stored,
       answer: ({ run, at, shown }) =>
-        t`The alarm is part of the replicated state and stays until somebody takes it back. ${between(run, at, shown)} later it is, and the next put is stored.`,
+        t`The alarm is part of the replicated state and stays until somebody takes it back. ${between(run, at, shown)} later it has been taken back, and the next put is stored.`,
       assert: {
         says: 'No put was stored between the refusal and the end of the alarm.',
         holds: ({ run, shown }) => {

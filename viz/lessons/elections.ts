@@ -71,7 +71,7 @@ export const election: Lesson = {
         t`Now ${who(run, at)} raises the term to ${arg(run, at, 'role', 'term')}, votes for itself, writes both to its disk, and only then asks for votes.`,
       question: {
         ask: 'There are three members. How many votes must it have, its own included?',
-        choices: ['All three', 'Two', 'One is enough if nobody else stands'],
+        choices: ['Three', 'Two', 'One is enough if nobody else stands'],
         right: 1,
       },
       reveal: becomes('leader'),
@@ -356,7 +356,7 @@ export const preVote: Lesson = {
       },
       reveal: thereafter(onItsLane(becomes('follower')), returnsLater(2500)),
       answer: ({ run, at, shown }) =>
-        t`It follows with the first message, and its leader never notices. Compare the next ${between(run, at, shown)}: with PreVote the writes go on; without it a leader is gone, and its writers wait.`,
+        t`It follows with the first message, and its leader stays. Compare the next ${between(run, at, shown)}: with PreVote the writes go on; without it a leader is gone, and its writers wait.`,
       assert: {
         says: 'With PreVote the leader stayed and puts were answered; without it the leader stepped down.',
         holds: (scene) => {

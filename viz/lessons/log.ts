@@ -60,7 +60,7 @@ export const replication: Lesson = {
       },
       reveal: carriesEntries,
       answer: ({ run, shown }) =>
-        t`${who(run, shown)} sends at once; its own disk is one of three that must have the entry, and no more special than the others (Raft thesis, 10.2.1). Its own fsync is still under way.`,
+        t`${who(run, shown)} sends at once; its own disk is one of three, and no more special than the others (Raft thesis, 10.2.1). Its own fsync is still under way.`,
       assert: {
         says: 'The append left before the leader’s disk was done.',
         holds: ({ run, shown }) => {
@@ -76,7 +76,7 @@ export const replication: Lesson = {
       waits: 'the first answer to the append',
       when: delivered('MsgAppResp'),
       camera: { beforeMs: 40, afterMs: 6 },
-      text: 'One of the two followers has the entry on its disk and says so. The other one has not answered yet.',
+      text: 'One of the two followers has the entry on its disk and says so. The other one’s answer has not come yet.',
       question: {
         ask: 'What does the leader know now?',
         choices: [
@@ -97,8 +97,8 @@ export const replication: Lesson = {
     },
     {
       title: 'The others hear of it',
-      waits: 'the leader to send on',
-      when: sent('MsgApp'),
+      waits: 'the other follower to answer',
+      when: delivered('MsgAppResp'),
       camera: { beforeMs: 60, afterMs: 6 },
       text: 'The followers have the entry, but do not know that it is committed, and so they have not applied it.',
       question: {
@@ -229,7 +229,7 @@ export const fsyncLoss: Lesson = {
       when: done('disk'),
       camera: { beforeMs: 4, afterMs: 6 },
       text: ({ run }) =>
-        t`The program has a mistake here (bug respond-before-fsync): members answer as soon as they have written, without waiting for the disk. The disk of n${slow(run)} now takes 0.1 s for every fsync.`,
+        t`The program has a mistake here (bug respond-before-fsync): members answer as soon as they have written, without waiting for the disk. The disk of n${slow(run)} now takes at least 0.1 s for every fsync.`,
       question: {
         ask: ({ run }) => t`How soon does n${slow(run)} acknowledge the next entry?`,
         choices: ['After 0.1 s', 'At once, as if its disk were fast', 'Not at all'],
@@ -347,7 +347,7 @@ export const figure8: Lesson = {
       when: done('cut'),
       camera: { beforeMs: 300, afterMs: 60 },
       text: ({ run, at }) =>
-        t`Five members, slow links. From now on the appends of n${stateLeader(run, at)}, leader of term 2, reach one friend only; what it appends stands on two of five.`,
+        t`Five members, slow links. From now on the appends of n${stateLeader(run, at)}, leader of term 2, reach one follower only; what it appends stands on two of five.`,
       question: {
         ask: 'Are those entries committed?',
         choices: ['Yes', 'No: that takes three', 'As soon as they are on a disk'],
@@ -371,7 +371,7 @@ export const figure8: Lesson = {
       when: leads,
       camera: { beforeMs: 400, afterMs: 60 },
       text: ({ run, at }) =>
-        t`${who(run, at)} leads term ${ownTerm(run, at)}, elected by three who never had the entries of term 2. It appends an entry of its own, at the very index where the others have one of term 2.`,
+        t`${who(run, at)} leads term ${ownTerm(run, at)}, elected by three who never had those last entries of term 2. It appends an entry of its own, at the very index where the others have one of term 2.`,
       question: {
         ask: 'Was that right?',
         choices: [
@@ -401,9 +401,9 @@ export const figure8: Lesson = {
       when: leads,
       camera: { beforeMs: 300, afterMs: 100 },
       text: ({ run, at }) =>
-        t`${who(run, at)} leads term ${ownTerm(run, at)}. It has the entries of term 2 and sends them on. Soon they stand on four of five.`,
+        t`${who(run, at)} leads term ${ownTerm(run, at)}. It has the entries of term 2 and sends them on. Soon the first of them stands on four of five.`,
       question: {
-        ask: 'Three members have an entry of term 2. May the leader of a later term take it for committed?',
+        ask: 'A majority has an entry of term 2. May the leader of a later term take it for committed?',
         choices: [
           'Yes: a majority has it',
           'No: it may still be overwritten by the leader between',
@@ -413,7 +413,7 @@ export const figure8: Lesson = {
       },
       reveal: onItsLane(event('commit')),
       answer: ({ run, shown }) =>
-        t`This program has a mistake (bug commit-earlier-term): it counts any entry. ${who(run, shown)} commits up to ${arg(run, shown, 'commit', 'index')}, an entry of term 2, and clients are told so.`,
+        t`This program has a mistake (bug commit-earlier-term): it counts any entry. ${who(run, shown)} commits up to ${arg(run, shown, 'commit', 'index')}, an entry of term 2, and applies it.`,
       assert: {
         says: 'What it commits first is not of its own term: none of its own is on three members yet.',
         holds: ({ run, at, shown }) =>
@@ -427,9 +427,9 @@ export const figure8: Lesson = {
       when: leads,
       camera: { beforeMs: 300, afterMs: 60 },
       text: ({ run, at }) =>
-        t`The first two are cut off once more, and ${who(run, at)} is back. Its last entry is of term 5, the others’ last ones of term 2: it is elected, rightly, and leads term ${ownTerm(run, at)}.`,
+        t`The first two are cut off once more, and ${who(run, at)} is back. Its last entry is of term 5, those of its two voters are of term 2: it is elected, rightly, and leads term ${ownTerm(run, at)}.`,
       question: {
-        ask: 'What becomes of the entry that clients were told of?',
+        ask: 'What becomes of the entry that was committed?',
         choices: ['It stays', 'It is overwritten by another one', 'The new leader gets it first'],
         right: 1,
       },

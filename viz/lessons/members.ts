@@ -14,6 +14,7 @@ import {
   leaderAt,
   type Lesson,
   nameOf,
+  onItsLane,
   sent,
   stateOf,
   thereafter,
@@ -206,7 +207,10 @@ export const membershipChange: Lesson = {
         ],
         right: 1,
       },
-      reveal: event('commit', (run, at) => laneOf(run, at) === memberOf(run, 'promoteMember')),
+      reveal: thereafter(
+        event('append', (run, at) => laneOf(run, at) === memberOf(run, 'promoteMember')),
+        onItsLane(event('commit')),
+      ),
       answer:
         'When it has caught up. The change itself is an entry of the log like any other: whoever applies it counts four voters from then on, so a majority is three. One member at a time: then every majority of before shares a member with every majority of after.',
       assert: {

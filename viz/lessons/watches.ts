@@ -73,7 +73,7 @@ export const watchResume: Lesson = {
       when: event('crash'),
       camera: { beforeMs: 400, afterMs: 120 },
       text: ({ run, at }) =>
-        t`Now c2 listens to ${who(run, at)}. That whole machine dies, and says nothing to anybody. The other two go on, and so does c1.`,
+        t`Now c2 listens to ${who(run, at)}. That whole machine dies, and says nothing to anybody. The other two elect a new leader, and c1 writes on.`,
       question: {
         ask: 'What does c2 notice first?',
         choices: ['Silence', 'An event that says so', 'A wrong event'],
@@ -93,7 +93,7 @@ export const watchResume: Lesson = {
       waits: 'the cluster to write on',
       when: event('apply'),
       camera: { beforeMs: 2300, afterMs: 60 },
-      text: 'Meanwhile c1 has written more. The new member has never heard of c2.',
+      text: 'Meanwhile c1 has written more. A member knows nothing of the watches that another one had.',
       question: {
         ask: 'What does c2 get?',
         choices: [
@@ -262,7 +262,7 @@ export const v2Watch: Lesson = {
       waits: 'the network to heal',
       when: done('heal'),
       camera: { beforeMs: 300, afterMs: 150 },
-      text: 'Another run, another API. c1 makes 1,200 changes by v3, c2 watches them and was cut off after the first. Now it can reach the members again, and has missed more than 1,000 changes, too.',
+      text: 'Another run, another API. c1 makes 1,200 changes by v3, c2 watches them and was cut off early. Now it can reach the members again, and has missed more than 1,000 changes, too.',
       question: {
         ask: 'What does c2 get?',
         choices: ['An error', 'The present values', 'All it missed, in order'],

@@ -1,18 +1,83 @@
 import { expect } from 'vitest';
-import { endsOf, type Lesson, runAddress, say, walk, type Words } from '../../../viz/lessons/lesson.ts';
+import {
+  endsOf,
+  type Lesson,
+  runAddress,
+  say,
+  type Scene,
+  walk,
+  type Words,
+} from '../../../viz/lessons/lesson.ts';
 import { liveStart } from '../../../viz/live/live_start.ts';
 import { hasEnglish } from '../../../viz/model/translator.ts';
 import { LiveSession } from '../../../viz/worker/live_session.ts';
 import { inChinese } from '../languages.ts';
 import { madeRuns } from './made_runs.ts';
+import { general, type Sentences, sentences } from './sentences.ts';
+import { Witness } from './witness.ts';
 
 /** Every number and every name of a machine. */
 const factsIn = (text: string): Set<string> => new Set(text.match(/[nc]?\d+(?:[.,]\d+)*/g));
 
-/** Makes a lesson's runs and holds every step to what it says of them, in both languages. */
+const sentencesOf = (text: string): string[] => text.split(/(?<=[.?!][”)]?) |(?<=[。？！][”）]?)(?![”）]|$)/);
+
+const numerals = { two: '两二', three: '三', four: '四', five: '五', ten: '十', eleven: '十', forty: '四' };
+
+/** Sentence by sentence, the Chinese has the numbers and names of the English, also those in words. */
+function checkChinese(words: Words, scene: Scene): void {
+  const [english, chinese] = [say(words, scene), inChinese(() => say(words, scene))];
+  expect.soft(hasEnglish(chinese), chinese).toBe(false);
+  expect.soft(sentencesOf(chinese).map(factsIn), chinese).toEqual(sentencesOf(english).map(factsIn));
+  const lost = sentencesOf(english).flatMap((sentence, at) =>
+    Object.entries(numerals).filter(
+      ([word, signs]) =>
+        new RegExp(`\\b${word}\\b`, 'i').test(sentence) &&
+        !new RegExp(`[${signs}]`).test(sentencesOf(chinese)[at] ?? ''),
+    ),
+  );
+  expect.soft(lost, chinese).toEqual([]);
+}
+
+/** Each sentence that is no question has its entry, each entry its sentence, and what an entry asks of the run is so. */
+function checkSentences(texts: readonly Words[], known: Sentences, scene: Scene): void {
+  const entries = Object.entries(known).map(([template, check]) => {
+    const pattern = template.replaceAll(/[.*+?^$()|[\]\\]/g, '\\$&').replaceAll('{}', '(.+?)');
+    return { template, check, pattern: new RegExp(`^${pattern}$`) };
+  });
+  const said = texts.flatMap((words) => sentencesOf(say(words, scene)));
+  for (const sentence of said) {
+    const entry = entries[0];
+    const values = entry?.pattern.exec(sentence)?.slice(1);
+    if (entry === undefined || values === undefined) {
+      if (sentence.endsWith('?')) continue;
+      throw new Error(
+        `sentences.ts must check "${sentence}", or call it general; it has "${entry?.template}"`,
+      );
+    }
+    entries.shift();
+    const { check } = entry;
+    expect
+      .soft(check === general ? 0 : check.length - 1, `values that are checked of: ${sentence}`)
+      .toBe(values.length);
+    if (check === general) continue;
+    const conditions = [check(new Witness(scene), ...values)].flat();
+    expect
+      .soft(conditions.length > 0 && conditions.every(Boolean), `${sentence} [${conditions.join()}]`)
+      .toBe(true);
+  }
+  expect
+    .soft(
+      entries.map(({ template }) => template),
+      'no longer said',
+    )
+    .toEqual([]);
+}
+
+/** Makes a lesson's runs and holds every sentence to what it says of them, in both languages. */
 export function checkLesson(lesson: Lesson): void {
   const runs = madeRuns(lesson);
   const scenes = walk(lesson, runs);
+  const known = sentences[lesson.id] ?? [];
   scenes.forEach((scene, at) => {
     const step = lesson.steps[at];
     if (step === undefined) throw new Error('a scene without a step');
@@ -22,11 +87,8 @@ export function checkLesson(lesson: Lesson): void {
     expect(step.assert.holds(scene), `${step.title}: ${say(step.assert.says, scene)}`).toBe(true);
     const texts: readonly Words[] = [step.text, step.answer, step.question.ask, ...step.question.choices];
     for (const words of texts) expect(say(words, scene)).not.toMatch(/undefined|NaN|lane \d|n0\b|^\s*$/);
-    for (const words of [...texts, step.title, step.assert.says, lesson.end]) {
-      const [english, chinese] = [say(words, scene), inChinese(() => say(words, scene))];
-      expect(factsIn(chinese), chinese).toEqual(factsIn(english));
-      expect(hasEnglish(chinese), chinese).toBe(false);
-    }
+    for (const words of [...texts, step.title, step.assert.says]) checkChinese(words, scene);
+    checkSentences([step.text, step.question.ask, step.answer], known[at] ?? {}, scene);
     expect(
       inChinese(() => step.assert.holds(scene)),
       step.title,
@@ -34,6 +96,8 @@ export function checkLesson(lesson: Lesson): void {
     const choices = inChinese(() => step.question.choices.map((words) => say(words, scene)));
     expect(new Set(choices).size, step.title).toBe(choices.length);
   });
+  checkChinese(lesson.end, scenes.at(-1) as Scene);
+  checkSentences([lesson.end], known[scenes.length] ?? {}, scenes.at(-1) as Scene);
 }
 
 /** At its end a lesson hands over each of its clusters, live, at the very point at which it was left. */

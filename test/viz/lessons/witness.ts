@@ -1,0 +1,198 @@
+/**
+ * What a run shows around a step of a lesson, asked in few words. An event is described by its kind, and by what else must be true of it:
+ *
+ *     'n1 send MsgApp to=n3'         its lane, a message's type, any argument; machines by their names
+ *     'role leader term=3'           a role
+ *     'c1 invoke ok via=n2', /^put/  how an operation ended, whom it asked first; the pattern is held to "words -> result", or to an event's text
+ */
+import { durationText } from '../../../sim/faults/fault.ts';
+import { argumentNames, Kind, type KindName, kindSchemas, roleNames } from '../../../sim/trace/kinds.ts';
+import { copyAt } from '../../../viz/drawing/ring.ts';
+import * as lesson from '../../../viz/lessons/lesson.ts';
+import { raftLogAt } from '../../../viz/model/disk.ts';
+import { typeOf } from '../../../viz/model/messages.ts';
+import type { RunModel } from '../../../viz/model/run_model.ts';
+
+interface Cut {
+  readonly from: readonly number[];
+  readonly to: readonly number[];
+}
+
+export class Witness {
+  readonly run: RunModel;
+  /** The event that the step waits for, the one that answers, and the last of the run. */
+  readonly at: number;
+  readonly shown: number;
+  readonly end: number;
+  readonly members: readonly string[];
+  private readonly runs: readonly RunModel[];
+
+  constructor({ run, at, shown, runs }: lesson.Scene) {
+    [this.run, this.at, this.shown, this.runs] = [run, at, shown, runs];
+    this.end = run.trace.length - 1;
+    this.members = run.members.map(({ name }) => name);
+  }
+
+  /** Another run of the lesson, at the first such event. */
+  other(number: number, words: string, text?: RegExp): Witness {
+    const scene = { run: this.runs[number] as RunModel, at: -1, shown: -1, runs: this.runs };
+    const at = new Witness(scene).next(words, text);
+    return new Witness({ ...scene, at, shown: at });
+  }
+
+  // --- events
+
+  is(event: number, words: string, text?: RegExp): boolean {
+    return this.all(words, text, event - 1, event).length === 1;
+  }
+
+  /** After one event, up to another. */
+  all(words: string, text?: RegExp, after = -1, last = this.end): number[] {
+    const wanted = words.split(' ');
+    const kind = wanted.find((word): word is KindName => word in Kind);
+    if (kind === undefined) throw new Error(`"${words}" names no kind of event`);
+    const found: number[] = [];
+    for (let event = after + 1; event <= last; event++) {
+      if (this.run.trace.kinds[event] !== Kind[kind] || text?.test(this.text(event)) === false) continue;
+      const own = this.wordsOf(event, kind);
+      if (wanted.every((word) => own.includes(word))) found.push(event);
+    }
+    return found;
+  }
+
+  /** How many there are up to the question; from there to the answer; after the question at all. */
+  before(words: string, text?: RegExp): number {
+    return this.all(words, text, -1, this.at).length;
+  }
+
+  during(words: string, text?: RegExp): number {
+    return this.all(words, text, this.at, this.shown).length;
+  }
+
+  after(words: string, text?: RegExp): number {
+    return this.all(words, text, this.at).length;
+  }
+
+  next(words: string, text?: RegExp, after = this.at): number {
+    return there(this.all(words, text, after)[0], words);
+  }
+
+  last(words: string, text?: RegExp, last = this.at): number {
+    return there(this.all(words, text, -1, last).at(-1), words);
+  }
+
+  who(event: number): string {
+    return lesson.who(this.run, event);
+  }
+
+  arg(event: number, name: string): number {
+    return lesson.arg(this.run, event, this.schemaOf(event).name, name);
+  }
+
+  text(event: number): string {
+    const { name, args } = this.schemaOf(event);
+    const operation =
+      name === 'invoke' || name === 'return' ? lesson.operationOf(this.run, event) : undefined;
+    if (operation !== undefined) return `${operation.words} -> ${operation.result}`;
+    const position = args.findIndex((each) => each === 'text' || each === 'file');
+    return position < 0 ? '' : this.run.trace.text(event, position);
+  }
+
+  /** Whom an operation turned to first. */
+  via(event: number): string {
+    const invoke = lesson.operationOf(this.run, event)?.invokeEvent ?? event;
+    const isIt = (run: RunModel, each: number): boolean =>
+      lesson.arg(run, each, 'requestSend', 'operation') === this.arg(event, 'operation');
+    const send = lesson.event('requestSend', isIt)(this.run, invoke);
+    return send < 0 ? '' : lesson.nameOf(this.run, this.arg(send, 'to'));
+  }
+
+  ms(first = this.at, last = this.shown): number {
+    return (lesson.nsOf(this.run, last) - lesson.nsOf(this.run, first)) / 1e6;
+  }
+
+  /** "1.2 s". */
+  time(first = this.at, last = this.shown): string {
+    return durationText(lesson.nsOf(this.run, last) - lesson.nsOf(this.run, first));
+  }
+
+  // --- how things stand right after an event
+
+  leader(event = this.at): string {
+    return lesson.nameOf(this.run, lesson.leaderAt(this.run, event));
+  }
+
+  /** Or 'down', or 'paused'. */
+  role(name: string, event = this.at): string {
+    const { gap, role } = this.state(name, event);
+    return gap?.kind ?? (role === null ? 'off' : (roleNames[role.role] ?? ''));
+  }
+
+  inRole(role: string, event = this.at): string[] {
+    return this.members.filter((name) => this.role(name, event) === role);
+  }
+
+  term(name: string, event = this.at): number {
+    return this.state(name, event).role?.term ?? 0;
+  }
+
+  state(name: string, event = this.at): ReturnType<typeof lesson.stateOf> {
+    return lesson.stateOf(this.run, this.laneOf(name), event);
+  }
+
+  /** Its newest entry. */
+  top(name: string, event = this.at): { readonly index: number; readonly term: number } {
+    return raftLogAt(this.run, this.laneOf(name), event, 1)[0] ?? { index: 0, term: 0 };
+  }
+
+  /** The members whose logs have this entry. */
+  having(entry: { readonly index: number; readonly term: number }, event = this.at): string[] {
+    return this.members.filter((name) =>
+      raftLogAt(this.run, this.laneOf(name), event, 100).some(
+        ({ index, term }) => index === entry.index && term === entry.term,
+      ),
+    );
+  }
+
+  /** The members whose copy of x is this. */
+  saying(value: number, event = this.at): string[] {
+    return this.members.filter((name) => copyAt(this.run, this.laneOf(name), event) === `x = ${value}`);
+  }
+
+  /** "n1 c1": who is cut off from all other members at the time of an event; '' if nobody is. */
+  cutOff(event = this.at): string {
+    const last = this.all('intervene', /"(?:cut|heal)"/).findLast((each) => this.ms(each, event) >= 0);
+    if (last === undefined || /"heal"|"only"/.test(this.text(last))) return '';
+    const { from, to } = JSON.parse(this.text(last)) as Cut;
+    const isWhole = this.run.members.every(({ id }) => from.includes(id) || to.includes(id));
+    const names = (from.length < to.length ? from : to).map((lane) => lesson.nameOf(this.run, lane));
+    return isWhole ? names.join(' ') : '';
+  }
+
+  private laneOf(name: string): number {
+    return there(this.run.info.lanes.find((lane) => lane.name === name)?.id, name);
+  }
+
+  private schemaOf(event: number): { readonly name: KindName; readonly args: readonly string[] } {
+    return kindSchemas[this.run.trace.kinds[event] as number] as (typeof kindSchemas)[number];
+  }
+
+  private wordsOf(event: number, kind: KindName): string[] {
+    const words = this.schemaOf(event).args.map((name) => {
+      const value = this.arg(event, name);
+      if (name === 'type') return typeOf(value, this.run.messages.ownTypes).name;
+      if (/^(?:to|from|leader|votedFor)$/.test(name)) return `${name}=${lesson.nameOf(this.run, value)}`;
+      return argumentNames[name]?.[value] ?? `${name}=${value}`;
+    });
+    if (kind === 'invoke' || kind === 'return') {
+      const status = lesson.operationOf(this.run, event)?.status ?? -1;
+      words.push(argumentNames['status']?.[status] ?? '', `via=${this.via(event)}`);
+    }
+    return [kind, this.who(event), ...words];
+  }
+}
+
+function there(found: number | undefined, what: string): number {
+  if (found === undefined) throw new Error(`the run has no "${what}" there`);
+  return found;
+}
