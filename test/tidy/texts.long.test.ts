@@ -16,7 +16,10 @@ const sectionsOf = (language: string): Record<string, Record<string, string>> =>
 function textsOfStories(): string[] {
   const { stories: _, ...others } = sectionsOf('zh');
   return [
-    ...[...allStories, ...unlisted].map(({ sentence }) => sentence),
+    ...[...allStories, ...unlisted].flatMap(({ sentence, sometimes }) => [
+      sentence,
+      ...sometimes.map(({ goal }) => goal),
+    ]),
     ...plantedBugs.flatMap((bug) => [
       bug.title,
       bug.source,

@@ -43,6 +43,8 @@ describe('search', () => {
     ['投票请求', [vote, vote + 1]],
     ['type：投票，快照', [vote, vote + 1]],
     ['kind:丢弃', [drop]],
+    ['类型：丢弃', [drop]],
+    ['消息:vote', [vote, vote + 1]],
     ['type:vote', [vote, vote + 1]],
   ])('in Chinese: %s', (text, events) => {
     expect(inChinese(() => find(text))).toEqual(events);

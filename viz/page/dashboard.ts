@@ -29,10 +29,11 @@ function fleetParts(report: FleetReport, address: string | null): Child[] {
     some.length === 0
       ? null
       : h('ol', { class: 'failures' }, ...some.map((each) => fleetFailure(each, address)));
+  const states = { running: t`running`, done: t`done`, stopped: t`stopped` };
   const builds = campaigns.map(({ id, build, state, trouble, done, seeds, failed, isMutants }) => [
     h('td', {}, build),
     h('td', {}, String(id)),
-    h('td', {}, trouble === null || state === 'done' ? state : `${state}: ${trouble}`),
+    h('td', {}, trouble === null || state === 'done' ? states[state] : `${states[state]}: ${trouble}`),
     h(
       'td',
       {},
@@ -46,7 +47,10 @@ function fleetParts(report: FleetReport, address: string | null): Child[] {
   ]);
   const rarest = Object.entries(goals)
     .toSorted(([, a], [, b]) => a - b)
-    .map(([goal, runs]) => [h('td', {}, goal), h('td', { class: runs > 0 ? 'good' : 'warn' }, count(runs))]);
+    .map(([goal, runs]) => [
+      h('td', {}, translated(goal)),
+      h('td', { class: runs > 0 ? 'good' : 'warn' }, count(runs)),
+    ]);
   return [
     h('h1', {}, t`The fleet ${name}`),
     h(
@@ -100,7 +104,7 @@ function fleetFailure(
           'details',
           {},
           h('summary', {}, t`What it takes`),
-          h('ul', {}, ...shrunk.map((line) => h('li', {}, line))),
+          h('ul', {}, ...shrunk.map((line) => h('li', {}, line.split('  ').map(translated).join('  ')))),
         ),
     h('pre', {}, again),
     file === null
@@ -200,7 +204,7 @@ function goalTable({ scenarios, goalRuns }: SwarmReport): HTMLElement | null {
       const mark = reached > 0 ? 'good' : judged ? 'bad' : 'warn';
       const never = judged ? t` \u2717 never` : t` (too few runs to judge)`;
       return [
-        h('td', {}, goal),
+        h('td', {}, translated(goal)),
         h('td', {}, scenario),
         h('td', { class: mark }, t`${count(reached)} of ${count(of)}${reached > 0 ? '' : never}`),
       ];

@@ -101,7 +101,7 @@ function runPanel(session: Session, go: (event: number) => void): HTMLElement[] 
       'li',
       { class: reached ? 'goal reached' : 'goal' },
       h('span', { class: 'mark', 'aria-hidden': 'true' }, reached ? '\u2713' : '\u25cb'),
-      h('span', {}, goal, h('span', { class: 'quiet' }, reached ? '' : t` (not in this run)`)),
+      h('span', {}, translated(goal), h('span', { class: 'quiet' }, reached ? '' : t` (not in this run)`)),
     ),
   );
   const { trace } = session.model;

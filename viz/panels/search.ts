@@ -20,7 +20,7 @@ export class SearchBar {
     type: 'search',
     class: 'search-input',
     placeholder: t`search  /`,
-    'aria-label': t`Search events: words, or ${queryFields.join(':, ')}:, t:1s..2s`,
+    'aria-label': t`Search events: words, or ${fieldNames().join(':, ')}:, t:1s..2s`,
     autocomplete: 'off',
     spellcheck: 'false',
   });
@@ -116,6 +116,8 @@ interface Query {
 
 const queryFields = ['node', 'kind', 'type', 'key', 'op', 'term', 'drop', 'event'] as const;
 type QueryField = (typeof queryFields)[number];
+/** The same in the reader's language; the English ones hold, too. */
+const fieldNames = (): string[] => t`node kind type key op term drop event`.split(' ');
 
 export function parseQuery(text: string): Query {
   const words: string[] = [];
@@ -123,8 +125,8 @@ export function parseQuery(text: string): Query {
   let [fromNs, toNs] = [-Infinity, Infinity];
   let mistake = '';
   for (const part of text.trim().toLowerCase().split(/\s+/).filter(Boolean)) {
-    const [, name = '', value = ''] = /^([a-z]+)[:\uff1a](.*)$/.exec(part) ?? [];
-    const field = queryFields.find((known) => known === name);
+    const [, name = '', value = ''] = /^(\p{L}+)[:\uff1a](.*)$/u.exec(part) ?? [];
+    const field = queryFields.find((known, at) => known === name || fieldNames()[at] === name);
     if (name === 't') {
       const range = timeRange(value);
       if (range === null)
