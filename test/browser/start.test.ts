@@ -66,7 +66,7 @@ describePage('the start page', (stage) => {
 
   it('has a live cluster behind its headline, which rests for who wants less motion and ends when a beginner goes in', async () => {
     const { page, errors } = await stage.browser.open(stage.home, { reducedMotion: 'reduce' });
-    await page.waitForSelector('.behind [aria-label*="leader"]');
+    await page.waitForSelector('.behind [aria-label*="decides"]');
     await page.getByRole('button', { name: 'Play', exact: true }).click();
     await page.waitForSelector('.behind [aria-label*="x = 1"]');
     await page.getByRole('button', { name: 'Pause', exact: true }).click();

@@ -33,10 +33,12 @@ type Root = Selection<SVGSVGElement, unknown, null, undefined>;
 const detailedMax = 9;
 const clientsShown = 6;
 const slots = 8;
+/** No log is read further back for a picture. */
+const waitingMax = 32;
 const silenceNsMax = 2e9;
 
-/** What a beginner knows of so far; each has those before it. */
-export type Plain = 'copies' | 'leaders' | 'terms';
+/** What a beginner knows of so far; each has those before it. At a first `glance` there is all that `leaders` shows, and none of its words. */
+export type Plain = 'glance' | 'copies' | 'leaders' | 'terms';
 
 /** Who knows nothing of leaders is not shown how they are elected and how they stay. */
 export function isShown(group: number | undefined, plain: Plain | null): boolean {
@@ -329,6 +331,9 @@ export class Ring {
         (messages.outcomes[row] !== Outcome.delivered || atNs < visibleEndNs(messages, row)),
     );
     const named: Point[] = [];
+    // A film rests where something was just sent: that must be seen whole.
+    const clearOf = ({ y }: Point): number =>
+      y >= this.plan.clientsY ? 38 : radius + Math.min(radius / 3, 14);
     const dots = rows.map((row) => {
       const [from, to] = [
         this.placeOf(messages.from[row] as number),
@@ -340,16 +345,19 @@ export class Ring {
       const share = Math.min(1, (atNs - sentNs) / Math.max(1, flightNs));
       const [dx, dy] = [to.x - from.x, to.y - from.y];
       const length = Math.hypot(dx, dy) || 1;
+      const [start, end] = [clearOf(from), clearOf(to)];
       // Each direction keeps to its own side, and what is lost fades half way.
       const [along, aside] = [
-        (radius + (length - 2 * radius) * share * (outcome === Outcome.dropped ? 0.6 : 1)) / length,
+        (start + (length - start - end) * share * (outcome === Outcome.dropped ? 0.6 : 1)) / length,
         12 / length,
       ];
       const [cx, cy] = [from.x + dx * along - dy * aside, from.y + dy * along + dx * aside];
       const { group, response } = typeOf(messages.types[row] as number, messages.ownTypes);
       const stroke = outcome === Outcome.dropped ? palette.fault : groupColor(palette, group);
       const hasWords =
-        this.plain === null ? group !== Group.heartbeat && group !== Group.client : group === Group.vote;
+        this.plain === null
+          ? group !== Group.heartbeat && group !== Group.client
+          : group === Group.vote && this.plain !== 'glance';
       const isFree = named.every(({ x, y }) => Math.abs(x - cx) > 90 || Math.abs(y - cy) > 24);
       if (hasWords && isFree && rows.length <= 12 && share > 0.15 && share < 0.85) {
         named.push({ x: cx, y: cy });
@@ -400,6 +408,7 @@ export class Ring {
       const ink = state === 'leader' ? inkOn(color) : state === 'down' ? palette.faultText : palette.ink;
       const label = this.label(machine, state, term, ink);
       if (this.isRaft && /follower|andidate/.test(state)) {
+        const hasEnded = state !== 'follower' && sinceNs === this.atNs;
         timers.push({
           cx,
           cy,
@@ -408,7 +417,7 @@ export class Ring {
           stroke: groupColor(palette, Group.vote),
           'stroke-width': 7,
           pathLength: 1,
-          'stroke-dasharray': `${this.silenceOf(machine.id, sinceNs)} 1`,
+          'stroke-dasharray': `${hasEnded ? 1 : this.silenceOf(machine.id, sinceNs)} 1`,
           transform: `rotate(-90 ${cx} ${cy})`,
         });
       }
@@ -435,7 +444,9 @@ export class Ring {
     // What is written grows with its circle.
     const zoom = Math.max(1, radius / (plain === null ? 54 : 72));
     const own: Record<string, string> = { preCandidate: t`pre-vote`, off: t`off`, runs: t`running` };
-    const words = state === 'down' && plain !== null ? t`dead` : (own[state] ?? translated(state));
+    const everyday: Record<string, string> = { leader: t`decides`, down: t`broken` };
+    const known = state === 'down' && plain !== null ? t`dead` : (own[state] ?? translated(state));
+    const words = plain === 'glance' ? (everyday[state] ?? '') : known;
     const termWords = term === 0 ? '' : t`term ${term}`;
     const copy = plain === null ? '' : copyAt(model, id, lowerBound(model.trace.timesNs, atNs + 1) - 1);
     if (this.machines.length > detailedMax) this.write(String(id), x, y, radius, ink, 700);
@@ -500,7 +511,10 @@ export class Ring {
       const words =
         call === null ? '' : this.plain === null ? shortCall(call.words) : translated(plainCall(call));
       const color = groupColor(palette, Group.client);
+      const fill = words === '' ? palette.background : color;
+      const box = { x: x - 28, y: y - 18, width: 56, height: 36, rx: 10, stroke: color, fill };
       this.write(name, x, y, 18, words === '' ? palette.ink : inkOn(color), 700);
+      if (this.plain === 'glance') return box;
       this.write(cut(words), x, y + (this.plain === null ? 36 : 44), this.plain === null ? 16 : 26);
       if (this.plain !== null && words === '' && last !== undefined)
         this.write(t`heard: ${translated(plainAnswer(operations.at(last)))}`, x, y + 44, 26, palette.muted);
@@ -510,27 +524,35 @@ export class Ring {
         .findLast((event) => this.model.trace.arg(event, 2) > 0);
       if (words === '' && news !== undefined)
         this.write(t`heard of revision ${this.model.trace.arg(news, 1)}`, x, y + 36, 16, palette.muted);
-      return {
-        x: x - 28,
-        y: y - 18,
-        width: 56,
-        height: 36,
-        rx: 10,
-        stroke: color,
-        fill: words === '' ? palette.background : color,
-      };
+      return box;
     });
     this.layer('clients', 'rect', boxes);
   }
 
+  /** The newest entries, unless so many wait that the last committed one would be out of sight: what happens next happens there. */
+  private logsInSight(): { first: number; logs: ReturnType<typeof raftLogAt>[] } {
+    const { model } = this;
+    const { trace, lives, progress, members } = model;
+    const event = lowerBound(trace.timesNs, this.atNs + 1) - 1;
+    const newest = members.map(({ id }) => raftLogAt(model, id, event, slots));
+    const last = Math.max(...newest.map(([entry]) => entry?.index ?? 0));
+    const commit = Math.max(
+      ...members.map(({ id }) => memberStateAt(trace, lives.get(id), progress.get(id), event).commit),
+    );
+    const first = Math.max(1, last - slots + 2);
+    if (commit >= first || last - commit > waitingMax) return { first, logs: newest };
+    return {
+      first: Math.max(1, commit - 1),
+      logs: members.map(({ id }) => raftLogAt(model, id, event, last - commit + 2)),
+    };
+  }
+
   private drawLogs(): void {
-    const { model, atNs, palette, plan } = this;
+    const { model, palette, plan } = this;
     if (plan.logs === null) return;
     const { at: logsAt, pitch } = plan.logs;
     const [width, height] = [pitch.x - 8, (pitch.y * 6) / 7];
-    const event = lowerBound(model.trace.timesNs, atNs + 1) - 1;
-    const logs = model.members.map(({ id }) => raftLogAt(model, id, event, slots));
-    const first = Math.max(1, ...logs.map(([newest]) => (newest?.index ?? 0) - slots + 2));
+    const { first, logs } = this.logsInSight();
     const [xOf, yOf] = [
       (slot: number) => logsAt.x + pitch.x * slot,
       (row: number) => logsAt.y + pitch.y * row,

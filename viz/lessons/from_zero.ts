@@ -12,7 +12,6 @@ import {
   arg,
   becomes,
   begins,
-  between,
   count,
   delivered,
   done,
@@ -104,7 +103,7 @@ const agree: Lesson = {
       when: asks('put x = 2'),
       camera: { ...camera, beforeMs: 700 },
       text: ({ run }) =>
-        t`The lines are the *network*, on which messages travel. It can break (red): ${names(run, cutOff(run))} is *cut off* from the other two. It still runs, but their messages do not reach it. Now c1 asks: put x = 2.`,
+        t`The lines are the *network*, on which messages travel. It can break (red): ${names(run, cutOff(run))} is *cut off* from the other two. It still runs, but their messages to it are lost (red dots). Now c1 asks: put x = 2.`,
       question: {
         ask: ({ run }) => t`What will the copy of ${nameOf(run, away(run))} say?`,
         choices: ['x = 1', 'x = 2', 'Nothing: it forgets x'],
@@ -307,15 +306,15 @@ const leader: Lesson = {
       when: crash,
       camera: { ...camera, beforeMs: 1000 },
       text: ({ run, at }) =>
-        t`Ten times a second the leader says “I am here”. These small grey dots are *heartbeats*. Each one sets a follower’s timer back to zero. Now ${who(run, at)}, the leader, dies.`,
+        t`Ten times a second the leader says “I am here”. These messages, the small grey dots, are *heartbeats*. Each one sets a follower’s timer back to zero. Now ${who(run, at)}, the leader, dies.`,
       question: {
         ask: 'How do the followers find out?',
         choices: ['The leader sends a last message', 'A timer ends', 'A client tells them'],
         right: 1,
       },
       reveal: becomes('leader'),
-      answer: ({ run, at, shown }) =>
-        t`No heartbeat comes, so the timers run on. The timer of ${who(run, shown)} ends first, and there is a new election. After ${between(run, at, shown)} there is a leader again. No person had to help.`,
+      answer: ({ run, shown }) =>
+        t`No heartbeat comes, so the timers run on. The timer of ${who(run, shown)} ends first, and there is a new election. After about a second there is a leader again. No person had to help.`,
       assert: {
         says: 'In its last second the leader sent ten heartbeats to each follower. Then the first candidate won.',
         holds: ({ run, at, shown }) =>

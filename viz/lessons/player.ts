@@ -140,7 +140,8 @@ export class LessonPlayer {
       return;
     }
     parts.page.classList.remove('lesson-over');
-    this.place = { step, chosen: known, arrived: known !== null };
+    // A beginner's stage has words that only the text explains.
+    this.place = { step, chosen: known, arrived: known !== null || this.lesson.plain !== undefined };
     this.panel.render(this.place, scene);
     if (known !== null) {
       this.reveal();
@@ -150,8 +151,10 @@ export class LessonPlayer {
     const { startNs } = this.look(scene, scene.at);
     void curtain.moveTo(atNs + hairNs, startNs).then(() => {
       if (this.place.step !== step || this.curtain !== curtain) return;
-      this.place = { ...this.place, arrived: true };
-      this.panel.render(this.place, scene);
+      if (!this.place.arrived) {
+        this.place = { ...this.place, arrived: true };
+        this.panel.render(this.place, scene);
+      }
       parts.announce(
         `${say(this.lesson.steps[step]?.title ?? '', scene)}: ${say(this.lesson.steps[step]?.text ?? '', scene)}`.replaceAll(
           '*',
@@ -464,30 +467,39 @@ function progress(lesson: Lesson, now: number, goTo: (step: number) => void): HT
   return h('nav', { class: 'lesson-steps', 'aria-label': t`Steps of the lesson` }, h('ol', {}, ...items));
 }
 
-/** A word between stars is explained there. */
+/** A word between stars is explained there. No line breaks within "x = 1". */
 function withNewWords(text: string): Child[] {
-  return text.split(/\*(\p{L}[\p{L} ]*)\*/u).map((piece, at) => (at % 2 === 0 ? piece : h('dfn', {}, piece)));
+  return text
+    .replaceAll(' = ', '\u00a0=\u00a0')
+    .split(/\*(\p{L}[\p{L} ]*)\*/u)
+    .map((piece, at) => (at % 2 === 0 ? piece : h('dfn', {}, piece)));
 }
 
 function answer(step: LessonStep, scene: Scene, chosen: number | null, isPlain: boolean): HTMLElement {
   const [right, asked] = [chosen === step.question.right, chosen === -1];
   const head = asked ? t`This is what happened` : right ? t`Right` : t`Not quite`;
   const { run, shown } = scene;
+  // A value may have a thousand letters.
+  const happened = eventSentence(run, shown).replaceAll(/(\w{24})\w+/g, '$1\u2026');
   const when = momentText(run.trace.timesNs[shown] as number);
   return h(
     'div',
     { class: `lesson-answer ${right || asked ? 'right' : 'wrong'}`, role: 'status', tabindex: -1 },
     h('strong', {}, head),
     h('p', {}, ...withNewWords(say(step.answer, scene))),
-    isPlain ? null : h('p', { class: 'quiet' }, `${when}: ${eventSentence(run, shown)}`),
-    h(
-      'p',
-      { class: 'lesson-check' },
-      h('span', { 'aria-hidden': 'true' }, step.assert.holds(scene) ? '\u2713 ' : '\u2717 '),
-      step.assert.holds(scene) ? t`Checked in this run: ` : t`Does not hold in this run: `,
-      say(step.assert.says, scene),
-    ),
+    isPlain ? null : h('p', { class: 'quiet' }, `${when}: ${happened}`),
+    checked(step, scene, isPlain),
   );
+}
+
+/** For a beginner it is folded: it says the answer once more, and would be a fifth of all that there is to read. */
+function checked({ assert }: LessonStep, scene: Scene, isPlain: boolean): HTMLElement {
+  const [holds, says] = [assert.holds(scene), say(assert.says, scene)];
+  const mark = h('span', { 'aria-hidden': 'true' }, holds ? '\u2713 ' : '\u2717 ');
+  if (isPlain && holds)
+    return h('details', { class: 'lesson-check' }, h('summary', {}, mark, t`Checked in this run`), says);
+  const head = holds ? t`Checked in this run: ` : t`Does not hold in this run: `;
+  return h('p', { class: 'lesson-check' }, mark, head, says);
 }
 
 /** What the speaker knows and the audience does not yet: the right choice, why, and what comes next. */

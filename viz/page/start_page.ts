@@ -57,9 +57,10 @@ export function startPage(
     { class: 'beside-doors', 'aria-label': t`More to see` },
     h('a', { href: '#gallery' }, t`Known bugs, each in its shortest story`),
   );
-  const card = h(
+  // What comes after it has words that a beginner does not know.
+  const first = h(
     'div',
-    { class: 'wide-card' },
+    { class: 'first-screen' },
     h(
       'div',
       { class: 'headline' },
@@ -68,14 +69,15 @@ export function startPage(
       h(
         'p',
         { class: 'lead' },
-        t`detcd runs real servers, like those of the database etcd, on a simulated clock, network and disk. It breaks them on purpose, checks every answer, and can show each run again, exactly.`,
+        t`Several computers can keep the same data, and go on when one of them fails. One program for that is called etcd. detcd runs such programs in a simulation, breaks them on purpose, and checks every answer.`,
       ),
     ),
     mistake === null ? null : errorBox(mistake),
     h('div', { class: 'doors' }, ...doors(pick)),
     languageSwitch(),
-    more,
+    h('h2', {}, t`More, for those who know the subject \u2193`),
   );
+  const card = h('div', { class: 'wide-card' }, first, more);
   void scenarios.then((found) => {
     if (found.length > 0) {
       more.append(
@@ -88,7 +90,7 @@ export function startPage(
       );
       card.append(startForm(found), catalogueOf(linksTo(found)));
       // The doors work without it.
-      runBehind(more).catch(() => undefined);
+      runBehind(first).catch(() => undefined);
     }
     card.append(
       h('h2', {}, t`On the command line`),
@@ -165,7 +167,7 @@ const aheadNs = 100_000_000;
 /** Half of a screen's frames are enough for it. */
 const frameMsMin = 30;
 
-/** A live run on a beginner's stage, for as long as the page is shown. It comes after `place` for the keyboard, and at the top for the eye. */
+/** A live run in everyday words, for as long as the page is shown. It comes last in `place` for the keyboard, and at the top for the eye. */
 async function runBehind(place: HTMLElement): Promise<void> {
   const live = await LiveRun.open(behind, null, behindFromNs + aheadNs);
   const picture = svg('svg', { 'aria-hidden': 'true' }) as SVGSVGElement;
@@ -178,10 +180,10 @@ async function runBehind(place: HTMLElement): Promise<void> {
     new Ring(picture, live.model, atNs, {
       palette,
       isUpright: false,
-      plain: 'leaders',
+      plain: 'glance',
       phone: phoneShape(picture),
     }).draw();
-    news.textContent = newsAt(live.model, atNs, 'leaders');
+    news.textContent = newsAt(live.model, atNs, 'glance');
   };
   const turn = (nowMs: number): void => {
     if (!place.isConnected) return live.close();
@@ -190,7 +192,7 @@ async function runBehind(place: HTMLElement): Promise<void> {
     if (go.textContent !== label) go.textContent = label;
     if (!isPlaying || nowMs - lastMs < frameMsMin) return;
     const { model } = live;
-    atNs = Math.min(model.durationNs, filmAfter(model, atNs, Math.min(100, nowMs - lastMs), 'leaders'));
+    atNs = Math.min(model.durationNs, filmAfter(model, atNs, Math.min(100, nowMs - lastMs), 'glance'));
     if (live.over && atNs >= model.durationNs) atNs = behindFromNs;
     lastMs = nowMs;
     if (!isFetching && model.durationNs - atNs < aheadNs) {
@@ -199,7 +201,7 @@ async function runBehind(place: HTMLElement): Promise<void> {
     }
     draw();
   };
-  place.after(h('div', { class: 'behind' }, picture, h('p', {}, h('b', {}, t`live`), news, go)));
+  place.append(h('div', { class: 'behind' }, picture, h('p', {}, h('b', {}, t`live`), news, go)));
   draw();
   turn(performance.now());
 }

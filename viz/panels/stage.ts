@@ -14,6 +14,7 @@ import { isShown, phoneShape, type Plain, plainAnswer, plainCall, Ring } from '.
 import type { Session } from '../drawing/session.ts';
 import { palettes, type Theme } from '../drawing/theme.ts';
 import { eventSentence } from '../model/event_words.ts';
+import { Role } from '../model/members.ts';
 import { Group, messagesTouching, visibleEndNs } from '../model/messages.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { linkWords } from '../model/run_source.ts';
@@ -62,7 +63,7 @@ export function filmAfter(
 export function newsAt(model: RunModel, atNs: number, plain: Plain | null): string {
   if (plain !== null) {
     for (let event = lowerBound(model.trace.timesNs, atNs + 1) - 1; event >= 0; event--) {
-      const news = plainNews(model, event, plain);
+      const news = plain === 'glance' ? everydayNews(model, event) : plainNews(model, event, plain);
       if (news !== '') return news;
     }
     return t`The machines start`;
@@ -78,7 +79,7 @@ export function newsAt(model: RunModel, atNs: number, plain: Plain | null): stri
 }
 
 /** An event in the words of a beginner; '' for one that is no news. */
-function plainNews({ trace, info, operations }: RunModel, event: number, plain: Plain): string {
+function plainNews({ trace, info, operations, lives }: RunModel, event: number, plain: Plain): string {
   const name = info.lanes[trace.lanes[event] as number]?.name ?? '';
   switch (trace.kinds[event]) {
     case Kind.crash:
@@ -94,7 +95,12 @@ function plainNews({ trace, info, operations }: RunModel, event: number, plain: 
       return trace.text(event, 0).includes('"cut"') ? t`The network breaks` : '';
     case Kind.role: {
       const role = plain === 'copies' ? '' : roleNames[trace.arg(event, 0)];
-      return role === 'leader' || role === 'candidate' ? t`${name} becomes ${translated(role)}` : '';
+      const before = lives.get(trace.lanes[event] as number)?.roles.findLast((span) => span.event < event);
+      const givesWay =
+        role === 'follower' && before?.role === Role.leader && before.endNs === trace.timesNs[event];
+      return role === 'leader' || role === 'candidate' || givesWay
+        ? t`${name} becomes ${translated(role)}`
+        : '';
     }
     case Kind.invoke:
     case Kind.return: {
@@ -107,6 +113,18 @@ function plainNews({ trace, info, operations }: RunModel, event: number, plain: 
     default:
       return '';
   }
+}
+
+/** The same for somebody who has not been told any word yet. */
+function everydayNews({ trace, info, operations }: RunModel, event: number): string {
+  const [name, kind] = [info.lanes[trace.lanes[event] as number]?.name ?? '', trace.kinds[event]];
+  const role = kind === Kind.role ? roleNames[trace.arg(event, 0)] : '';
+  if (role === 'candidate') return t`${name} asks the others to choose it`;
+  if (role === 'leader') return t`${name} is chosen to decide`;
+  if (kind === Kind.crash) return t`${name} breaks down`;
+  if (kind === Kind.boot && trace.arg(event, 0) > 1) return t`${name} starts again`;
+  const words = kind === Kind.invoke ? operations.byId(trace.arg(event, 0))?.words : undefined;
+  return words === undefined ? '' : t`${name} asks them to keep ${words.slice('put '.length)}`;
 }
 
 /** What a lesson puts on the stage. */

@@ -15,6 +15,7 @@ import { inChinese } from '../languages.ts';
 import { otherSystems } from '../../../viz/lessons/other_systems.ts';
 import { checkEnd, checkLesson } from './check_lesson.ts';
 import { madeRuns } from './made_runs.ts';
+import { patternOf, tradeWords } from './trade_words.ts';
 
 /** Those whose runs are short; the others are in the long test. */
 const short = [...fromZero, election, replication, splitVote, watchResume, leaseExpiry];
@@ -131,27 +132,17 @@ describe('the lessons from zero', () => {
       ])
       .join('\n');
 
-  it('explain each word of the trade where it first stands, and do without the others', () => {
-    const text = read();
-    const explained =
-      'machine client put message copy network get agree die leader follower timer candidate vote election heartbeat term paused majority Raft';
-    for (const word of explained.split(' '))
-      expect(new RegExp(`.\\b${word}`, 'is').exec(text)?.[0], word).toBe(`*${word}`);
-    expect(text).not.toMatch(
-      /\b(?:member|node|cluster|log\b|entr[yi]|commit|quorum|append|fsync|replica|partition|timeout|crash|revision|seed|etcd|pre-)/i,
-    );
-  });
-
-  it('do so in Chinese, too', () => {
-    const text = inChinese(read);
-    const explained =
-      '机器 客户端 put 消息 副本 网络 get 一致 宕机 领导人 跟随者 计时器 候选人 选票 选举 心跳 任期 暂停 多数派 Raft';
-    for (const word of explained.split(' '))
-      expect(new RegExp(`.${word}`, 's').exec(text)?.[0], word).toBe(`*${word}`);
-    expect(text).not.toMatch(
-      /成员|节点|集群|日志|条目|提交|法定人数|追加|分区|超时|崩溃|修订|种子|etcd|预投票/,
-    );
-  });
+  it.each(['en', 'zh'] as const)(
+    'explain each word of the trade where it first stands, and do without the others: %s',
+    (language) => {
+      const text = language === 'zh' ? inChinese(read) : read();
+      const { explained, others } = tradeWords[language];
+      for (const word of explained)
+        expect(text.slice(text.search(patternOf(word)) - 1).slice(0, word.length + 1)).toBe(`*${word}`);
+      expect(text).not.toMatch(others);
+      expect(text).not.toContain('etcd');
+    },
+  );
 
   it('do not give the answer away by its length', () => {
     const questions = fromZero.flatMap(({ steps }) => steps.map(({ question }) => question));

@@ -17,7 +17,7 @@ export type Sentences = Readonly<Record<string, Check | typeof general>>;
 const [cut, heal, put, get] = [/"cut"/, /"heal"/, /^put /, /^get /];
 const number = (printed: string): number => Number(printed.replaceAll(',', ''));
 const within = (value: number, low: number, high: number): boolean => low <= value && value <= high;
-const kinds = <Each>(all: readonly Each[]): number => new Set(all).size;
+const kinds = (all: readonly unknown[]): number => new Set(all).size;
 const passed = (w: Witness): boolean => w.run.info.verdict.passed;
 const settings = (w: Witness): Readonly<Record<string, unknown>> => {
   const scenario = findScenario(w.run.info.scenario) ?? {};
@@ -54,7 +54,7 @@ const agree: Sentences[] = [
   {
     'The lines are the *network*, on which messages travel.': general,
     'It can break (red): {} is *cut off* from the other two.': (w, away) => w.cutOff() === away,
-    'It still runs, but their messages do not reach it.': (w) => [
+    'It still runs, but their messages to it are lost (red dots).': (w) => [
       w.role(w.cutOff()) === 'follower',
       w.during(`${w.cutOff()} drop`),
       !w.during(`${w.cutOff()} deliver`),
@@ -184,7 +184,7 @@ const leader: Sentences[] = [
       w.all(`${w.who(w.at)} send MsgHeartbeat`).filter((each) => within(w.ms(each, w.at), 0, 999.9))
         .length ===
       2 * 10,
-    'These small grey dots are *heartbeats*.': general,
+    'These messages, the small grey dots, are *heartbeats*.': general,
     'Each one sets a follower’s timer back to zero.': general,
     'Now {}, the leader, dies.': (w, dead) => [w.is(w.at, `${dead} crash`), w.leader(w.at - 2) === dead],
     'No heartbeat comes, so the timers run on.': (w) => !w.during('send MsgHeartbeat'),
@@ -192,7 +192,10 @@ const leader: Sentences[] = [
       w.who(w.next('role candidate')) === first,
       w.during(`${first} send MsgVote`),
     ],
-    'After {} there is a leader again.': (w, time) => [w.is(w.shown, 'role leader'), w.time() === time],
+    'After about a second there is a leader again.': (w) => [
+      w.is(w.shown, 'role leader'),
+      within(w.ms(), 800, 1400),
+    ],
     'No person had to help.': (w) => !w.during('intervene'),
   },
   {

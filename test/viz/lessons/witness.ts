@@ -125,7 +125,7 @@ export class Witness {
   /** Or 'down', or 'paused'. */
   role(name: string, event = this.at): string {
     const { gap, role } = this.state(name, event);
-    return gap?.kind ?? (role === null ? 'off' : (roleNames[role.role] ?? ''));
+    return gap?.kind ?? (role === undefined ? 'off' : (roleNames[role.role] ?? ''));
   }
 
   inRole(role: string, event = this.at): string[] {

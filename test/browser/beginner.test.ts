@@ -1,0 +1,66 @@
+import type { Page } from 'playwright-core';
+import { expect, it } from 'vitest';
+import { patternOf, tradeWords } from '../viz/lessons/trade_words.ts';
+import { describePage } from './page_stage.ts';
+
+/** All that is written in the window, but for a lesson's title: it names what is about to be explained. */
+function written(page: Page): Promise<string> {
+  return page.evaluate(`(() => {
+    const [walker, found] = [document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT), []];
+    while (walker.nextNode()) {
+      const { data, parentElement: place } = walker.currentNode;
+      const { top, width } = place.getBoundingClientRect();
+      if (top < innerHeight && width > 1 && place.checkVisibility() && place.id !== 'lesson-title') found.push(data);
+    }
+    return found.join(' ');
+  })()`);
+}
+
+describePage('a beginner’s way', (stage) => {
+  it.each([
+    ['en', 1920, 1080, /One program for that is called etcd/],
+    ['zh', 390, 844, /有一个这样的程序，名叫 etcd/],
+  ] as const)(
+    'from the start page to a majority has no word before its explanation: %s at %i',
+    { timeout: 180_000 },
+    async (language, width, height, etcdExplained) => {
+      const { page, errors } = await stage.browser.open(`${stage.home}?lang=${language}`, {
+        reducedMotion: 'reduce',
+      });
+      await page.setViewportSize({ width, height });
+      const { explained, everyday, others } = tradeWords[language];
+      let unknown = explained.filter((word) => !everyday.includes(word));
+      const look = async (): Promise<string> => {
+        const defined = (await page.locator('dfn').allTextContents()).join(' ');
+        unknown = unknown.filter((word) => !patternOf(word).test(defined));
+        const text = await written(page);
+        expect(
+          unknown.filter((word) => patternOf(word).test(text)),
+          text,
+        ).toEqual([]);
+        expect(text).not.toMatch(others);
+        expect(text.replace(etcdExplained, '')).not.toMatch(/\betcd/);
+        return text;
+      };
+
+      // Once through the film behind the headline: a put, a crash, an election, and the next put.
+      await page.locator('.behind button').click();
+      while (!(await look()).includes('x = 2')) await page.waitForTimeout(150); // oxlint-disable-line no-await-in-loop
+
+      await page.locator('.door').first().click();
+      const goOn = async (): Promise<void> => {
+        const next = await page.waitForSelector('.lesson-show, .lesson-turn .primary');
+        await page.waitForSelector('.ring-machines circle');
+        await look();
+        if (unknown.length === 0) return;
+        await next.click();
+        await next.waitForElementState('hidden');
+        return goOn();
+      };
+      await goOn();
+      expect(page.url()).toContain('lesson=majority&step=4');
+      expect(errors).toEqual([]);
+      await page.close();
+    },
+  );
+});
