@@ -66,7 +66,8 @@ FILE may be packed with gzip; - is the standard input. If one can't be judged, t
   --model NAME      what to judge a history as (default: what suits the file):
 ${wrapped(modelNames.join(', '), ' '.repeat(20))}
   --keys ORDER      of transactions on registers: assume that each key by itself is linearizable or sequential, or only that
-                    writes follow reads (wfr), as Elle's :linearizable-keys?, :sequential-keys? and :wfr-keys? do
+                    writes follow reads (wfr), as Elle's :linearizable-keys?, :sequential-keys? and :wfr-keys? do;
+                    none: conclude no order of a key's values at all, as Elle with all three off
   --time T          for each file, as 30s or 5m; then what is not decided is undecided (default: 10s)
   --memory MB       that a search may take, about (default: ${memoryDefaultMb})
   --explain         tell of each violation why no order explains it

@@ -100,7 +100,7 @@ describe('detcd check FILE...', () => {
     });
     expect(told('back.edn', 'causal')).toMatchObject({
       code: 2,
-      err: expect.stringContaining('Known: wfr,'),
+      err: expect.stringContaining('Known: none, wfr,'),
     });
     expect(told('good.jsonl', 'wfr')).toMatchObject({
       code: 2,

@@ -18,9 +18,10 @@ import { concluded, type Dependencies, process, realtime, rw, wr, type Written, 
 /**
  * What a store may promise of each register by itself, whatever its level: Elle's `:wfr-keys?`, `:sequential-keys?` and `:linearizable-keys?`.
  * Each includes those before it. Writes follow reads: a transaction's write comes behind what it had read. Sequential: no process goes back
- * behind what it has read or written. Linearizable: nobody goes back behind what anybody has.
+ * behind what it has read or written. Linearizable: nobody goes back behind what anybody has. None is Elle with all three off: not even
+ * what a level itself implies of the order is concluded, but that a register begins with nothing.
  */
-export const keyOrders = ['wfr', 'sequential', 'linearizable'] as const;
+export const keyOrders = ['none', 'wfr', 'sequential', 'linearizable'] as const;
 export type KeyOrder = (typeof keyOrders)[number];
 
 export type Misread =
@@ -106,8 +107,9 @@ export class Versions {
     const registers = keys.filter(({ isList }) => isList !== true);
     for (const key of registers) this.judgeReads(key);
     for (const order of lists) this.addList(order);
-    for (const key of registers) this.addRegister(key);
-    if (assumed !== undefined) for (const key of registers) this.addAssumed(key, assumed);
+    for (const key of registers) this.addRegister(key, assumed !== 'none');
+    if (assumed === undefined || assumed === 'none') return;
+    for (const key of registers) this.addAssumed(key, assumed);
   }
 
   /** `tell` is only asked about the first of its kind: who is involved, and what they did. */
@@ -403,7 +405,7 @@ export class Versions {
     }
   }
 
-  private addRegister(key: Key): void {
+  private addRegister(key: Key, isConcluding: boolean): void {
     const { graph } = this;
     const readers = new Map<Value, number[]>();
     const followers = new Map<Value, Written[]>();
@@ -416,7 +418,7 @@ export class Versions {
       if (write?.isPassing === true) continue;
       listIn(readers, seen).push(reader);
       const own = writes.at(-1);
-      if (own === undefined || seen === null) continue;
+      if (own === undefined || seen === null || !isConcluding) continue;
       if (write !== undefined) followed.add(reader);
       listIn(followers, seen).push(own);
     }
@@ -429,7 +431,7 @@ export class Versions {
     for (const [seen, writers] of followers)
       graph.addMissed(readers.get(seen) ?? [], writers, key.name, seen);
     this.judgeUpdates(key, (read) => read.value);
-    this.addTimes(key, installed, readers);
+    if (isConcluding) this.addTimes(key, installed, readers);
   }
 
   private installedIn({ writes }: Key): Write[] {

@@ -144,6 +144,8 @@ it.for<readonly [options: Partial<JudgeOptions>, told: string, ...events: readon
     '1 ok [:r :y 2]',
   ],
   [wfr, '', '0 ok [:r :x nil] [:w :x 1]', '1 ok [:r :x 1] [:w :x 2]', '2 ok [:r :x 5]'],
+  [{ keys: 'none' }, '', '0 ok [:r :y 1] [:w :x 1] [:w :y 2]', '0 ok [:r :x 1] [:r :y 1]'],
+  [{ keys: 'none' }, '(G-single', '0 ok [:w :y 1] [:w :x 2]', '1 ok [:r :x nil] [:r :y 1]'],
   [
     { ...wfr, model: 'serializable' },
     '(G-single,',

@@ -60,70 +60,79 @@ const defined = (level: string): string => level.replace('strict', 'strong');
 describe('isolation levels', () => {
   it.each(['lists', 'registers'])('are those of the definition: %s', (kind) => {
     const isList = kind === 'lists';
-    let [broken, missed] = [0, 0];
-    for (let seed = 1; seed <= runs(120, 25_000); seed++) {
+    let [judged, broken, missed] = [0, 0, 0];
+    for (let seed = 1; judged < runs(120, 25_000); seed++) {
       const draw = drawFrom(seed);
       const told = recordTransactions(smallShape(draw, isList), draw);
       const history = draw(2) === 0 ? told : withLie(told, draw);
       const naive = naiveLevels(history);
       if (naive === null) continue;
+      judged++;
       const isCertain = isList && naive.worlds === 1;
       const sizeOf = (level: string): number => naive.sizes.get(defined(level)) as number;
       const report = judgeTransactions(history, lineOfLog);
-      const where = `seed ${seed}\n${said(history)}\n${JSON.stringify(report, null, 1)}`;
+      const where = (): string => `seed ${seed}\n${said(history)}\n${JSON.stringify(report, null, 1)}`;
       const breaks = report.anomalies.flatMap((each) => each.breaks);
       for (const level of levelNames) {
         const [wanted, found] = [sizeOf(level) < Infinity, isBroken(level, breaks)];
         // Registers, and appends that nobody read, leave the order open: then nothing that is kept may be called broken.
-        if (found || isCertain) expect(found, `${level}, ${where}`).toBe(wanted);
+        if ((found || isCertain) && found !== wanted) expect.fail(`${level}, ${where()}`);
         broken += wanted ? 1 : 0;
         missed += wanted && !found ? 1 : 0;
       }
+      // To assume nothing of registers finds less, never more.
+      for (const level of isList ? [] : judgeTransactions(history, lineOfLog, 'none').broken)
+        if (sizeOf(level) === Infinity) expect.fail(`${level} with nothing assumed, ${where()}`);
       for (const level of isCertain ? report.broken : []) {
         const cycles = report.anomalies.filter(
           (each) => each.picture !== null && each.breaks.includes(level),
         );
         const sizes = cycles.map(({ transactions }) => transactions.length);
-        if (sizeOf(level) > 0) expect(Math.min(...sizes), `${level}, ${where}`).toBe(sizeOf(level));
+        if (sizeOf(level) > 0 && Math.min(...sizes) !== sizeOf(level)) expect.fail(`${level}, ${where()}`);
       }
     }
     expect(broken).toBeGreaterThan(100);
     expect(missed / broken).toBeLessThan(0.03);
   });
 
-  it.each(keyOrders)('are those of the definition where registers are assumed to be %s', (keys) => {
-    let [broken, missed, gained] = [0, 0, 0];
-    for (let seed = 1; seed <= runs(400, 5000); seed++) {
-      const draw = drawFrom(seed);
-      const told = recordTransactions({ ...smallShape(draw, false), transactions: 3 + draw(3) }, draw);
-      const history = draw(2) === 0 ? told : withLie(told, draw);
-      const written = history.flatMap(({ input }) => input.steps).filter(({ kind }) => kind === 'write');
-      // The definition knows no place for what nobody wrote.
-      const isKnown = ({ key, value }: Step): boolean =>
-        value === null || written.some((each) => each.key === key && each.value === value);
-      if (!history.every(({ outcome }) => outcome.status !== 'ok' || outcome.output.every(isKnown))) continue;
-      const naive = naiveLevels(history, keys);
-      if (naive === null) continue;
-      const [report, plain] = [
-        judgeTransactions(history, lineOfLog, keys),
-        judgeTransactions(history, lineOfLog),
-      ];
-      for (const level of levelNames) {
-        const [wanted, found] = [
-          (naive.sizes.get(defined(level)) as number) < Infinity,
-          isBroken(level, report.broken),
+  it.each(keyOrders.filter((keys) => keys !== 'none'))(
+    'are those of the definition where registers are assumed to be %s',
+    (keys) => {
+      let [judged, broken, missed, gained] = [0, 0, 0, 0];
+      for (let seed = 1; judged < runs(300, 5000); seed++) {
+        const draw = drawFrom(seed);
+        const told = recordTransactions({ ...smallShape(draw, false), transactions: 3 + draw(3) }, draw);
+        const history = draw(2) === 0 ? told : withLie(told, draw);
+        const written = history.flatMap(({ input }) => input.steps).filter(({ kind }) => kind === 'write');
+        // The definition knows no place for what nobody wrote.
+        const isKnown = ({ key, value }: Step): boolean =>
+          value === null || written.some((each) => each.key === key && each.value === value);
+        if (!history.every(({ outcome }) => outcome.status !== 'ok' || outcome.output.every(isKnown)))
+          continue;
+        const naive = naiveLevels(history, keys);
+        if (naive === null) continue;
+        judged++;
+        const [report, plain] = [
+          judgeTransactions(history, lineOfLog, keys),
+          judgeTransactions(history, lineOfLog),
         ];
-        const before = isBroken(level, plain.broken);
-        if (found || before)
-          expect([found, wanted], `${level}, seed ${seed}\n${said(history)}`).toEqual([true, true]);
-        broken += wanted ? 1 : 0;
-        missed += wanted && !found ? 1 : 0;
-        gained += found && !before ? 1 : 0;
+        for (const level of levelNames) {
+          const [wanted, found] = [
+            (naive.sizes.get(defined(level)) as number) < Infinity,
+            isBroken(level, report.broken),
+          ];
+          const before = isBroken(level, plain.broken);
+          if ((found || before) && !(found && wanted))
+            expect.fail(`${level}, seed ${seed}\n${said(history)}`);
+          broken += wanted ? 1 : 0;
+          missed += wanted && !found ? 1 : 0;
+          gained += found && !before ? 1 : 0;
+        }
       }
-    }
-    expect(gained).toBeGreaterThan(0);
-    expect(missed / broken).toBeLessThan(0.03);
-  });
+      expect(gained).toBeGreaterThan(0);
+      expect(missed / broken).toBeLessThan(0.03);
+    },
+  );
 
   it.each(isolations)('are kept by a store that keeps them, and no more than that: %s', (isolation) => {
     const found = new Set<string>();

@@ -208,6 +208,7 @@ function keeps(
       const isOver = first.outcome.status === 'ok' && (first.returnNs as number) < second.callNs;
       const isInside = a.at === b.at && a.step < b.step;
       const isBefore = {
+        none: false,
         wfr: isInside && isWrite,
         sequential: isInside || (isOver && first.process === second.process),
         linearizable: isInside || isOver,
