@@ -62,8 +62,8 @@ const historyCheckers: readonly HistoryChecker[] = [
   {
     guarantees: leaseGuarantees,
     concerns: ({ operations }) => operations.some(({ input }) => input.kind === 'lease_grant'),
-    judge: (history, changes, time) =>
-      checkLeases(history, { changes, ...history.clocks, ...(time === undefined ? {} : { time }) }),
+    judge: (history, _changes, time) =>
+      checkLeases(history, { ...history.clocks, ...(time === undefined ? {} : { time }) }),
   },
 ];
 
@@ -86,7 +86,7 @@ export function checkEtcd(history: EtcdHistory, options: StoreOptions, packed?: 
   const store =
     packed !== undefined
       ? checkPacked(packed, history, options)
-      : checkStore(onFastestClock(history, history.clocks?.fastPpm ?? 0), options);
+      : checkStore(onFastestClock(history, history.clocks?.fastPpm ?? 0), options, areRenewalsOpen(history));
   const checks: HistoryCheck[] = [store.check];
   const violations: EtcdViolation[] = storeViolations(store);
   const concerned = historyCheckers.filter(({ concerns }) => concerns(history));
@@ -101,6 +101,17 @@ export function checkEtcd(history: EtcdHistory, options: StoreOptions, packed?: 
     }
   }
   return { store: store.verdict, checks, violations };
+}
+
+/**
+ * A key that goes with a lease which was just renewed is a matter of the order, and so is a lease that is there behind a renewal that found it gone.
+ * Where two answers alone contradict each other the checks of leases say it better.
+ */
+function areRenewalsOpen(history: EtcdHistory): boolean {
+  return (
+    history.operations.some(({ input }) => input.kind === 'lease_keep_alive') &&
+    checkLeases(history, { ...history.clocks }).violations.length === 0
+  );
 }
 
 function storeViolations({ violation }: StoreReport): EtcdViolation[] {

@@ -16,12 +16,10 @@ import {
   plural,
   type TimeText,
 } from './linearizability/report.ts';
-import type { Changes } from './store/changes.ts';
+import { returnedBefore } from './store/slots.ts';
 import { StoreWords } from './store/words.ts';
 
 interface LeaseOptions {
-  /** Changes that the store's check found, to tell when keys went; null: not known. */
-  readonly changes: Changes | null;
   /** How far a member's clock may be off over the life of a lease, in nanoseconds. */
   readonly clockErrorNs?: number;
   /** How long an expiry may take beyond that whatever happens; Infinity: only as answers prove that one leader was at work. */
@@ -92,7 +90,7 @@ function early(
     const returned = found.returnNs;
     if (returned === null || ends.some((end) => end.callNs <= returned)) continue;
     for (const { operation, forNs } of holds) {
-      if (operation.returnNs === null || operation.returnNs > found.callNs) continue;
+      if (!returnedBefore(operation, found)) continue;
       // The member counted from some moment not before the call.
       const until = operation.callNs + leastNs(forNs);
       if (returned >= until) continue;

@@ -221,7 +221,16 @@ class WatchReader {
       else if (kind === 'events') this.onEvents(response);
       if (this.violation !== null) break;
     }
+    if (this.violation === null) this.atEnd();
     return this.violation;
+  }
+
+  /** No later response shows that the last one was only a part of its revision. */
+  private atEnd(): void {
+    const due = this.due();
+    if (due < 0 || this.changes?.revision[due] !== this.last || this.lastResponse?.fragment === true) return;
+    const what = `it heard of a part of revision ${this.last}, but not of ${this.words.changeText(due)}`;
+    this.fail('atomic', this.last, this.words.keyOf(due), what);
   }
 
   private fail(guarantee: WatchGuarantee, revision: number, key: ByteString | null, what: string): void {
@@ -469,7 +478,7 @@ class WatchReader {
   }
 
   private details(event: WatchEvent, due: number, changes: Changes): void {
-    const { key, mod_revision: modRevision, create_revision: createRevision, version } = event.kv;
+    const { key, mod_revision: modRevision, create_revision: createRevision, version, lease } = event.kv;
     const isPut = event.type === 'PUT';
     if (isPut && version !== undefined && version !== changes.version[due]) {
       return this.fail(
@@ -478,6 +487,10 @@ class WatchReader {
         key,
         `${eventText(event)} came as version ${version}, but it is version ${changes.version[due]}`,
       );
+    }
+    if (isPut && lease !== undefined && lease !== changes.lease[due]) {
+      const what = `${eventText(event)} came with lease ${lease}, but it has lease ${changes.lease[due]}`;
+      return this.fail('reliable', modRevision, key, what);
     }
     const created = isPut && changes.create[due] === modRevision;
     const claimed =
@@ -517,6 +530,7 @@ class WatchReader {
       before >= 0 &&
       shown.value === changes.value[before] &&
       (shown.mod_revision === undefined || shown.mod_revision === changes.revision[before]) &&
+      (shown.lease === undefined || shown.lease === changes.lease[before]) &&
       (shown.version === undefined || shown.version === changes.version[before]) &&
       (shown.create_revision === undefined || shown.create_revision === changes.create[before]);
     if (right) return;

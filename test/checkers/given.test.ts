@@ -13,6 +13,12 @@ it.each([
   ['a_page_hides_that_there_is_more.jsonl', 'violation'],
   ['queue_skips_the_first.jsonl', 'violation'],
   ['answers_about_another_key.jsonl', 'violation'],
+  ['lease_granted_twice_as_a_lost_put_shows.jsonl', 'violation'],
+  ['key_went_though_its_lease_was_renewed.jsonl', 'violation'],
+  ['key_outlived_its_lease.jsonl', 'violation'],
+  ['too_many_guesses_about_a_lease.jsonl', 'unknown'],
+  ['a_watcher_heard_half_a_txn.jsonl', 'violation'],
+  ['a_txn_that_only_compares_may_be_old.jsonl', 'linearizable'],
 ])('%s: %s', (file, wanted) => {
   const text = readFileSync(new URL(`given/${file}`, import.meta.url), 'utf8');
   const { verdict, violations } = judgeRecorded(parseRecorded(text), { stepsMax: 100_000 });

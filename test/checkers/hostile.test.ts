@@ -67,7 +67,7 @@ it('a lease in a branch that was not taken was not seen alive', () => {
     [{ kind: 'lease_grant', lease_grant: { ID: 7n, TTL: 2 } }, granted],
     ...Array.from({ length: 20 }, () => [txn([never], [attach]), answer(false, 1)] as const),
   );
-  const options = { changes: null, clockErrorNs: 0, graceNs: 1e9 };
+  const options = { clockErrorNs: 0, graceNs: 1e9 };
   expect(checkLeases({ operations }, options).violations).toEqual([]);
 });
 

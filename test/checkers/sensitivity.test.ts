@@ -104,9 +104,7 @@ describe('leases', () => {
     return [...out, operation(out.length + 1, now + afterMs, now + afterMs + 10, put, answer)];
   };
   const broken = (operations: EtcdOperation[]): string[] =>
-    checkLeases({ operations }, { changes: null, graceNs: 2 * nsPerSecond }).violations.map(
-      ({ guarantee }) => guarantee,
-    );
+    checkLeases({ operations }, { graceNs: 2 * nsPerSecond }).violations.map(({ guarantee }) => guarantee);
   const gaps = fc.array(fc.integer({ min: 100, max: 4900 }), { maxLength: 6 });
 
   it('live for their time, and not much longer, whatever renewed them', () => {

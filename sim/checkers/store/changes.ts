@@ -1,5 +1,6 @@
 /** The changes that the store made, in order, as far as a history's answers tell them: what watches and leases are judged by. */
 import { type ByteString, emptyByteString } from '../../../core/base/bytes.ts';
+import { type LeaseId, noLease } from '../history/etcd_history.ts';
 import type { KeyTable } from './key_table.ts';
 import type { PackedHistory } from './packed_history.ts';
 import { Replay } from './replay.ts';
@@ -17,6 +18,7 @@ export class Changes {
   /** 0 for a delete. */
   readonly create: number[] = [];
   readonly version: number[] = [];
+  readonly lease: LeaseId[] = [];
   /** The change of the same key before this one, -1 if there is none. */
   readonly previous: number[] = [];
   /** Per key: its changes. */
@@ -50,7 +52,14 @@ export class Changes {
     return previous >= 0 && this.create[previous] !== 0;
   }
 
-  add(revision: number, key: number, value: ByteString, create: number, version: number): void {
+  add(
+    revision: number,
+    key: number,
+    value: ByteString,
+    create: number,
+    version: number,
+    lease: LeaseId,
+  ): void {
     const own = this.ofKey[key] as number[];
     this.previous.push(own.at(-1) ?? -1);
     own.push(this.count);
@@ -59,6 +68,7 @@ export class Changes {
     this.value.push(value);
     this.create.push(create);
     this.version.push(version);
+    this.lease.push(lease);
     this.lastRevision = revision;
   }
 }
@@ -66,27 +76,30 @@ export class Changes {
 /** A store that writes down what changes. */
 class RecordingStore extends ReplayStore {
   private readonly changes: Changes;
+  private readonly leases: readonly LeaseId[];
 
-  constructor(keys: number, leases: number, changes: Changes) {
-    super(keys, leases);
+  constructor({ table, leases }: PackedHistory, changes: Changes) {
+    super(table.size, leases.size);
     this.changes = changes;
+    this.leases = leases.leases;
   }
 
   override put(key: number, value: ByteString, lease: number, revision: number, sure: boolean): void {
     super.put(key, value, lease, revision, sure);
-    this.changes.add(revision, key, value, this.create[key] as number, this.version[key] as number);
+    const id = lease < 0 ? noLease : (this.leases[lease] as LeaseId);
+    this.changes.add(revision, key, value, this.create[key] as number, this.version[key] as number, id);
   }
 
   override remove(key: number, revision: number, sure: boolean): void {
     super.remove(key, revision, sure);
-    this.changes.add(revision, key, emptyByteString, 0, 0);
+    this.changes.add(revision, key, emptyByteString, 0, 0, noLease);
   }
 }
 
 /** Replays an order that was found to explain the history: `makers` names the operation that made each revision. */
 export function changesOf(plan: PackedHistory, initialRevision: number, makers: Int32Array): Changes {
   const changes = new Changes(plan.table, initialRevision);
-  const store = new RecordingStore(plan.table.size, plan.leases.size, changes);
+  const store = new RecordingStore(plan, changes);
   const replay = new Replay(store, plan.table, plan.leases);
   for (let slot = 1; slot < makers.length; slot++) {
     const { input } = plan.at(makers[slot] as number);

@@ -51,9 +51,9 @@ export interface StoreReport {
   readonly changes: () => Changes | null;
 }
 
-/** Judges a history by revisions. */
-export function checkStore(history: EtcdHistory, options: StoreOptions): StoreReport {
-  const packed = new PackedHistory(history.operations.length);
+/** Judges a history by revisions. `renewalsHold`: else a lease may run out at any time after that of its grant. */
+export function checkStore(history: EtcdHistory, options: StoreOptions, renewalsHold = false): StoreReport {
+  const packed = new PackedHistory(history.operations.length, renewalsHold);
   for (const operation of history.operations) packed.add(operation);
   return checkPacked(packed, history, options);
 }
@@ -131,33 +131,39 @@ function judge(
   const outOfTime = checkWithoutRevision(plan, slots, compactions, plan.past);
   if (outOfTime !== null) return violation(explainer.outOfTime(outOfTime), steps);
   const makers = fittingLeases(plan, slots, found.makers, search);
+  if (makers === 'unknown') return undecided('unknown', 'too many operations without an answer', steps);
   if (!(makers instanceof Int32Array)) return violation(explainer.outOfTime(makers), steps);
   return { verdict: 'linearizable', detail: '', steps, finding: null, makers };
 }
 
-const guessesMax = 8;
+const searchesMax = 16;
 
 /**
- * The search knows nothing of refusals: it may let a lease delete a key when somebody had found that lease gone. Then it is asked for another
- * order. Returns the makers of one that fits, else what is wrong with the first.
+ * The search knows nothing of refusals: it may let a lease delete a key when somebody had found that lease gone. Then one of the guesses on which
+ * the clash rests is wrong, and it is asked for an order without each in turn. Returns the makers of one that fits; what is wrong with the first
+ * only if it is certain that none does.
  */
 function fittingLeases(
   plan: PackedHistory,
   slots: Slots,
   first: Int32Array,
   search: (ruledOut: readonly Guess[]) => Searched,
-): Int32Array | LeaseClash {
-  const firstClash = checkLeases(plan, slots, first);
-  if (firstClash === null) return first;
-  const ruledOut: Guess[] = [];
-  for (let { guess } = firstClash; guess !== null && ruledOut.push(guess) <= guessesMax;) {
-    const { found } = search(ruledOut);
-    if (found?.verdict !== 'linearizable') break;
-    const clash = checkLeases(plan, slots, found.makers);
-    if (clash === null) return found.makers;
-    guess = clash.guess;
-  }
-  return firstClash;
+): Int32Array | LeaseClash | 'unknown' {
+  let searches = 0;
+  const fitting = (makers: Int32Array, ruledOut: readonly Guess[]): Int32Array | LeaseClash | 'unknown' => {
+    const clash = checkLeases(plan, slots, makers);
+    if (clash === null || clash === 'unknown') return clash ?? makers;
+    for (const guess of clash.guesses) {
+      const without = [...ruledOut, guess];
+      const found = ++searches > searchesMax ? null : search(without).found;
+      if (found === null || found.verdict === 'unknown') return 'unknown';
+      if (found.verdict === 'violation') continue;
+      const other = fitting(found.makers, without);
+      if (other === 'unknown' || other instanceof Int32Array) return other;
+    }
+    return clash;
+  };
+  return fitting(first, []);
 }
 
 /** Steps for one question of an explanation. */

@@ -316,7 +316,7 @@ export class SubHistory {
   private contradicts(others: readonly number[]): boolean {
     if (this.left <= 0) return false;
     const held = new Set(others).add(this.culprit);
-    const part = new PackedHistory(this.scope.length + 1);
+    const part = new PackedHistory(this.scope.length + 1, this.plan.renewalsHold);
     for (const i of this.scope) {
       const operation = this.plan.at(i);
       if (held.has(i) || operation.outcome.status === 'unknown') part.add(operation);

@@ -18,7 +18,8 @@ import type { PackedHistory } from './packed_history.ts';
 import type { Guess } from './search.ts';
 import type { Slots } from './slots.ts';
 
-type LeaseInput = 'grant' | 'end' | 'use';
+/** `grant over keys`: answered at a revision that put a key on the lease. No end lies between the two, for it would have made the next. */
+type LeaseInput = 'grant' | 'grant over keys' | 'end' | 'use';
 type LeaseOutput = 'done' | 'refused';
 /** An operation by its position, and what it says of the lease. */
 type Said = readonly [number, LeaseInput, LeaseOutput | undefined];
@@ -29,6 +30,7 @@ const leaseModel: Model<boolean, LeaseInput, LeaseOutput> = {
   initial: false,
   key: Number,
   step: (isThere, input, output) => {
+    if (input === 'grant over keys') return impossible;
     const mustBeThere = (input !== 'grant') === (output !== 'refused');
     if (isThere !== mustBeThere) return impossible;
     return output === 'refused' ? isThere : input !== 'end';
@@ -36,15 +38,19 @@ const leaseModel: Model<boolean, LeaseInput, LeaseOutput> = {
 };
 
 const judgeLease = judgeByModel(leaseModel);
-const stepsMax = 100_000;
+const [stepsMax, stepsEach] = [100_000, 20];
 
 export interface LeaseClash extends RealTimeClash {
-  /** The last revision that the search gave to an unanswered end of the lease: with another maker there may be no clash. */
-  readonly guess: Guess | null;
+  /** Revisions that the search gave to operations without an answer, the last first: with another maker for one there may be no clash. */
+  readonly guesses: readonly Guess[];
 }
 
-/** `makers`: per slot the operation that made it. */
-export function checkLeases(plan: PackedHistory, slots: Slots, makers: Int32Array): LeaseClash | null {
+/** `makers`: per slot the operation that made it. `unknown`: the budget was not enough for some lease. */
+export function checkLeases(
+  plan: PackedHistory,
+  slots: Slots,
+  makers: Int32Array,
+): LeaseClash | 'unknown' | null {
   const slotOf = new Map<number, number>();
   const byLease = new Map<LeaseId, Said[]>();
   makers.forEach((i, slot) => {
@@ -52,29 +58,58 @@ export function checkLeases(plan: PackedHistory, slots: Slots, makers: Int32Arra
   });
   leaveEarliestEnds(plan, slots, slotOf);
   for (const [i, operation] of plan.keptOperations()) {
-    const said = saidOfLease(operation);
+    const said = saidOfLease(operation, slotOf.has(i) && !plan.effects.has(i), plan.lives);
     if (said === null) continue;
     const others = byLease.get(said[0]);
     if (others === undefined) byLease.set(said[0], [[i, said[1], said[2]]]);
     else others.push([i, said[1], said[2]]);
   }
+  for (const [lease, i] of lastSights(plan)) byLease.get(lease)?.push([i, 'use', 'done']);
+  const places = new Places(plan, slots, slotOf);
+  let isKnown = true;
   for (const [lease, said] of byLease) {
-    if (!said.some(([, input]) => input !== 'use') && said.every(([, , output]) => output === 'done'))
-      continue;
-    const places = new Places(plan, slots, slotOf);
-    // Each bounds what the other leaves open.
-    for (const operations of [places.amongRevisions(said), places.inTime(said)])
-      if (isWrong(operations)) return { ...clashOf(lease, operations), guess: lastGuess(said, makers) };
+    if (said.every(([, input, output]) => input === 'use' && output === 'done')) continue;
+    const verdicts = places.views(said).map(verdictOf);
+    if (verdicts.includes('violation')) return guessedClash(lease, said, places, makers);
+    isKnown &&= !verdicts.includes('unknown');
   }
-  return null;
+  return isKnown ? null : 'unknown';
 }
 
-function lastGuess(said: readonly Said[], makers: Int32Array): Guess | null {
-  const ends = new Set(
-    said.filter(([, input, output]) => input === 'end' && output === undefined).map(([i]) => i),
+/** Of each lease the last read that showed a key of it: it was there, for its end takes the keys along. */
+function lastSights(plan: PackedHistory): Map<LeaseId, number> {
+  const { role, revision, callNs } = plan.columns;
+  const isLater = (a: number, b: number): boolean =>
+    ((revision[a] as number) - (revision[b] as number) || (callNs[a] as number) - (callNs[b] as number)) >= 0;
+  const last = new Map<LeaseId, number>();
+  for (const [i, { input, outcome }] of plan.keptOperations()) {
+    if (role[i] !== Role.observe || input.kind !== 'range' || (input.range.revision ?? 0) > 0) continue;
+    if (outcome.status !== 'ok' || outcome.output.kind !== 'range') continue;
+    for (const { lease } of outcome.output.range.kvs)
+      if (lease && isLater(i, last.get(lease) ?? i)) last.set(lease, i);
+  }
+  return last;
+}
+
+/** The clash, with no more of the unanswered puts than it needs. */
+function guessedClash(lease: LeaseId, said: readonly Said[], places: Places, makers: Int32Array): LeaseClash {
+  const uses = said.filter((each) => places.isGuessedUse(each));
+  const sure = places.inTime(said.filter((each) => !places.isGuessedUse(each)));
+  // Real time rests on no guess.
+  if (isWrong(sure)) return { ...clashOf(lease, sure), guesses: [] };
+  let needed = said;
+  for (const left of [uses, ...uses.slice(0, othersMax).map((each) => [each])]) {
+    const rest = needed.filter((each) => !left.includes(each));
+    if (rest.length < needed.length && places.views(rest).some(isWrong)) needed = rest;
+  }
+  const isGuessed = (each: Said): boolean =>
+    places.isGuessedUse(each) || (each[1] === 'end' && each[2] === undefined);
+  const guessed = new Set(needed.filter(isGuessed).map(([i]) => i));
+  const guesses = [...makers].flatMap((operation, slot) =>
+    guessed.has(operation) ? { operation, slot } : [],
   );
-  const slot = makers.findLastIndex((maker) => ends.has(maker));
-  return slot < 0 ? null : { operation: makers[slot] as number, slot };
+  const wrong = places.views(needed).find(isWrong) as LeaseOperation[];
+  return { ...clashOf(lease, wrong), guesses: guesses.reverse() };
 }
 
 /** Where a revoke without an answer is said to have made a revision, one that was answered there may as well have. */
@@ -113,16 +148,19 @@ function leaveEarliestEnds(plan: PackedHistory, slots: Slots, slotOf: Map<number
   }
 }
 
-function isWrong(operations: readonly LeaseOperation[]): boolean {
-  return judgeLease(operations, { stepsMax }).verdict === 'violation';
+function verdictOf(operations: readonly LeaseOperation[]): 'linearizable' | 'violation' | 'unknown' {
+  return judgeLease(operations, { stepsMax: stepsMax + stepsEach * operations.length }).verdict;
 }
 
-/**
- * What a request says of the one lease that it names; null if nothing. What one without an answer did is not known: the replay may have given it a
- * revision that another one made.
- */
+function isWrong(operations: readonly LeaseOperation[]): boolean {
+  return verdictOf(operations) === 'violation';
+}
+
+/** What a request says of the one lease that it names; null if nothing. `isMaker`: the replay has given it a revision. */
 function saidOfLease(
   operation: EtcdOperation,
+  isMaker: boolean,
+  lives: PackedHistory['lives'],
 ): readonly [LeaseId, LeaseInput, LeaseOutput | undefined] | null {
   const { input, outcome } = operation;
   if (outcome.status === 'fail') return null;
@@ -135,14 +173,17 @@ function saidOfLease(
     return lease === noLease ? null : [lease, 'grant', output];
   }
   if (input.kind === 'lease_revoke') return [input.lease_revoke.ID, 'end', output];
-  if (output === undefined) return null;
+  if (output === undefined)
+    return isMaker && input.kind === 'put' && input.put.lease ? [input.put.lease, 'use', 'done'] : null;
   if (input.kind === 'lease_keep_alive') {
-    // That it found the lease gone is for the checks of leases, who know of clocks.
     const isRenewed =
       outcome.status === 'ok' &&
       outcome.output.kind === 'lease_keep_alive' &&
       outcome.output.lease_keep_alive.TTL > 0;
-    return isRenewed ? [input.lease_keep_alive.ID, 'use', output] : null;
+    const { ID } = input.lease_keep_alive;
+    if (isRenewed) return [ID, 'use', 'done'];
+    // A leader answers it by itself, and may not know of a later grant.
+    return lives.has(ID) ? [ID, 'use', 'refused'] : null;
   }
   const [lease, other] = input.kind === 'put' ? [input.put.lease] : isRefused ? leasesOf(input) : [];
   return lease === undefined || lease === noLease || other !== undefined ? null : [lease, 'use', output];
@@ -165,6 +206,16 @@ class Places {
     this.slotOf = slotOf;
   }
 
+  /** A put without an answer: that it found its lease is as sure as that it made its revision. */
+  isGuessedUse([i, input]: Said): boolean {
+    return input === 'use' && this.plan.at(i).outcome.status !== 'ok';
+  }
+
+  /** Each bounds what the other leaves open. */
+  views(said: readonly Said[]): LeaseOperation[][] {
+    return [this.amongRevisions(said), this.inTime(said)];
+  }
+
   inTime(said: readonly Said[]): LeaseOperation[] {
     const { callNs, callSequence, returnNs, returnSequence } = this.plan.columns;
     return said.map(([i, input, output], at) => ({
@@ -174,7 +225,7 @@ class Places {
       callNs: callNs[i] as number,
       callSequence: callSequence[i] as number,
       // When a client gave up bounds nothing.
-      returnNs: this.plan.at(i).outcome.status === 'ok' ? (returnNs[i] as number) : Infinity,
+      returnNs: this.plan.at(i).outcome.status === 'ok' ? (returnNs[i] as number) : Number.MAX_VALUE,
       returnSequence: returnSequence[i] as number,
       outcome: output === undefined ? { status: 'unknown' } : { status: 'ok', output },
     }));
@@ -191,10 +242,15 @@ class Places {
     const ranks = new Int32Array(times.length);
     times.forEach(({ at, isEnd }, rank) => (ranks[2 * at + isEnd] = rank + 1));
     const width = times.length + 1;
-    return said.map(([i, input, output], at): LeaseOperation => {
+    const withKeys = new Set(
+      said.flatMap(([i, input]) => (input === 'use' ? (this.slotOf.get(i) ?? []) : [])),
+    );
+    return said.map(([i, input, told], at): LeaseOperation => {
       const made = this.slotOf.get(i);
+      // What made a revision has happened.
+      const output = made === undefined ? told : 'done';
       const own =
-        role[i] === Role.grant || role[i] === Role.revoke
+        role[i] === Role.grant || role[i] === Role.revoke || role[i] === Role.observe
           ? (revision[i] as number) - this.slots.initial
           : null;
       const [low, high] = [
@@ -204,7 +260,7 @@ class Places {
       return {
         id: i,
         process: at,
-        input,
+        input: role[i] === Role.grant && withKeys.has(low) ? 'grant over keys' : input,
         callNs: low * width + (made === undefined ? (ranks[2 * at] as number) : 0),
         callSequence: 0,
         returnNs: high * width + (made === undefined ? (ranks[2 * at + 1] as number) : 0),
@@ -235,7 +291,7 @@ const othersMax = 100;
 
 function textOf(lease: LeaseId, { input, outcome }: LeaseOperation): string {
   const isDone = outcome.status === 'ok' && outcome.output === 'done';
-  if ((input === 'grant') === isDone)
+  if (input.startsWith('grant') === isDone)
     return `lease ${lease} had been granted before, and nothing ended it until then`;
   return `lease ${lease} was not there: nobody had granted it until then, or its life was over`;
 }

@@ -12,10 +12,12 @@ import {
   type EtcdResponse,
   grantedLease,
   isOneKey,
+  type LeaseId,
   noLease,
   type RangeAnswer,
   revisionOf,
 } from '../history/etcd_history.ts';
+import { type Life, livesOf } from '../lease_lives.ts';
 import {
   addAnsweredPlainly,
   addUnansweredPlainly,
@@ -53,13 +55,18 @@ export class PackedHistory {
   lastRevision = 0;
   /** The operation that saw `lastRevision`; -1 for a watcher. */
   lastSeenBy = -1;
+  /** Renewals are taken at their word: a lease does not run out for the time that one tells, and is gone if one says so. */
+  readonly renewalsHold: boolean;
+  /** The leases of which they are: those that were granted once, for a known time. */
+  lives: ReadonlyMap<LeaseId, Life> = new Map();
   /** Operations that keep their object: all that are not plain. */
   private readonly kept = new Map<number, EtcdOperation>();
   private expiries: EtcdOperation[] = [];
   private complete = false;
 
-  constructor(capacity = 1024) {
+  constructor(capacity = 1024, renewalsHold = false) {
     this.columns = new Columns(capacity);
+    this.renewalsHold = renewalsHold;
   }
 
   /** Operations, and an open revoke behind them for each lease that may have run out. */
@@ -109,7 +116,8 @@ export class PackedHistory {
     this.complete = true;
     const { expiries } = this;
     this.expiries = [];
-    for (const expiry of expiries) this.add(expiry);
+    if (this.renewalsHold && expiries.length > 0) this.lives = livesOf([...this.kept.values()]);
+    for (const expiry of expiries) this.add(this.putOff(expiry));
     this.past.sort(comparePastReads);
     for (const { responses } of watches) {
       for (const { response } of responses) {
@@ -136,6 +144,15 @@ export class PackedHistory {
 
   isPlain(i: number): boolean {
     return this.columns.plain[i] !== Plain.no;
+  }
+
+  private putOff(expiry: EtcdOperation): EtcdOperation {
+    const { input } = expiry;
+    const life = input.kind === 'lease_revoke' ? this.lives.get(input.lease_revoke.ID) : undefined;
+    let { callNs, callSequence } = expiry;
+    for (const { operation, forNs } of life?.holds ?? [])
+      if (operation.callNs + forNs > callNs) [callNs, callSequence] = [operation.callNs + forNs, 0];
+    return { ...expiry, callNs, callSequence };
   }
 
   /** The short way for what histories are full of. */

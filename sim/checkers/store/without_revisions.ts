@@ -14,6 +14,7 @@ import {
   inRange,
   isBlindPut,
   isInKeyOrder,
+  isLocalRead,
   isOneKey,
   noLease,
   type Pair,
@@ -41,7 +42,13 @@ export function checkWholeStore(
     isJudgedByValues(input) && !(outcome.status === 'ok' && outcome.output.kind === 'error');
   if (!judged.every(isJudged)) return null;
   const partOf = partsByTouch(judged);
-  return judgeHistory(judged, { ...storeModel, part: (input) => partOf.get(input) ?? '' }, options);
+  // A txn that only compares is answered by one member, out of what that has (etcd: isTxnSerializable).
+  const first = {
+    callNs: judged.reduce((least, { callNs }) => Math.min(least, callNs), 0),
+    callSequence: -1,
+  };
+  const timed = judged.map((each) => (isLocalRead(each.input) ? { ...each, ...first } : each));
+  return judgeHistory(timed, { ...storeModel, part: (input) => partOf.get(input) ?? '' }, options);
 }
 
 /** By request the part that it belongs to. Parts have no key in common, and are named by their keys. */

@@ -41,10 +41,10 @@ const goneAt = (ns: number): EtcdOperation =>
 
 function broken(ns: number, fastPpm: number): boolean {
   const history = { operations: [granted, goneAt(ns)], watches: [] };
-  const own = checkLeases(history, { changes: null, fastPpm }).violations.length > 0;
+  const own = checkLeases(history, { fastPpm }).violations.length > 0;
   // The check of leases knows of clocks, and finds the same in a history that was made for one that does not.
   const promised = onFastestClock(historyOf(history), fastPpm);
-  expect(leases.checkLeases(promised, { changes: null }).violations.length > 0).toBe(own);
+  expect(leases.checkLeases(promised, {}).violations.length > 0).toBe(own);
   return own;
 }
 

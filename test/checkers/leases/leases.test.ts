@@ -54,9 +54,7 @@ const revoke = (from: number): EtcdOperation =>
   operation(from, from + 1, { kind: 'leaseRevoke', lease: '7' }, { kind: 'leaseRevoke', revision: 3 });
 
 const judge = (operations: EtcdOperation[], clockErrorNs = 0, graceNs = 2 * nsPerSecond): string[] =>
-  checkLeases({ operations }, { changes: null, clockErrorNs, graceNs }).violations.map(
-    ({ guarantee }) => guarantee,
-  );
+  checkLeases({ operations }, { clockErrorNs, graceNs }).violations.map(({ guarantee }) => guarantee);
 
 describe('leases', () => {
   it('run out after their time to live, not before, whatever the clocks are declared to do', () => {
@@ -108,7 +106,7 @@ const renewOther = (at: number, term: number): EtcdOperation =>
 
 describe('the time at which a lease has to be gone', () => {
   const evident = (operations: EtcdOperation[], slowPpm = 0): string[] =>
-    checkLeases({ operations }, { changes: null, slowPpm }).violations.map(({ guarantee }) => guarantee);
+    checkLeases({ operations }, { slowPpm }).violations.map(({ guarantee }) => guarantee);
   /** Of a lease of 10 s that was granted at 1 s: an election and the revoke's time more. */
   const alive = (from: number): EtcdOperation => attach(from, true);
 
@@ -117,7 +115,7 @@ describe('the time at which a lease has to be gone', () => {
     expect(evident([grant, ...leader])).toEqual([]);
     expect(evident([grant, ...leader, alive(20)])).toEqual([]);
     expect(evident([grant, ...leader, alive(22.5)])).toEqual(['notImmortal']);
-    const [found] = checkLeases({ operations: [grant, ...leader, alive(30)] }, { changes: null }).violations;
+    const [found] = checkLeases({ operations: [grant, ...leader, alive(30)] }, {}).violations;
     expect(found?.sentence).toContain(
       'found lease 7 alive at 30000 ms; nothing held it after 17010 ms, and the leader of term 1 was at work for',
     );

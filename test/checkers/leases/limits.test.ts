@@ -96,7 +96,7 @@ function foundAt(ms: number, { operations, reign: { term } }: Told): EtcdOperati
 }
 
 const judge = (operations: readonly EtcdOperation[]): string[] =>
-  checkLeases({ operations }, { changes: null }).violations.map(({ guarantee }) => guarantee);
+  checkLeases({ operations }, {}).violations.map(({ guarantee }) => guarantee);
 
 describe('a lease under leaders that come and go', () => {
   const seeds = fc.integer({ min: 1, max: 1_000_000 });
