@@ -266,7 +266,7 @@ describe("Maelstrom's counters", () => {
   });
 });
 
-it('a register may have begun with nothing or with 0, whichever explains what was seen', () => {
+it('a register may have begun with nothing or with 0, whichever explains what was seen, as the definition says', () => {
   type Ask = readonly [verb: string, ...rest: readonly number[]];
   /** Until somebody looks nobody knows. */
   const unseen = -1;

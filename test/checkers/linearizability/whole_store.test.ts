@@ -6,14 +6,16 @@ import {
   isJudgedByValues,
 } from '../plain_history.ts';
 import { describe, expect, it } from 'vitest';
+import { runs } from '../../runs.ts';
 import { describeSensitivity } from '../mutants.ts';
+import { expectSame } from '../objects/definition.ts';
 import { mutate } from '../store/mutate.ts';
 import { hasStoreOrder } from '../store/naive_store.ts';
 import { realStoreHistory } from '../store/real_store.ts';
 import { storeLies } from '../store/store_lies.ts';
-import { drawFrom } from './histories.ts';
+import { type Draw, drawFrom } from './histories.ts';
 
-const runs = Number(process.env['DETCD_RUNS'] ?? 250);
+const histories = runs(150, 2000);
 
 /** Without anything that tells of revisions. */
 function silent(output: EtcdResponse): EtcdResponse {
@@ -39,10 +41,9 @@ function silent(output: EtcdResponse): EtcdResponse {
   return rest;
 }
 
-function history(seed: number): EtcdOperation[] {
-  const draw = drawFrom(seed);
+function history(draw: Draw, operations: number): EtcdOperation[] {
   const shape = {
-    operations: 3 + draw(10),
+    operations,
     clients: 1 + draw(4),
     keys: 1 + draw(4),
     unknownPer1000: draw(2) * 150,
@@ -53,7 +54,8 @@ function history(seed: number): EtcdOperation[] {
     deletes: 15,
     rich: true,
   };
-  return realStoreHistory(shape, draw).filter(({ input }) => isJudgedByValues(input));
+  const all = realStoreHistory(shape, draw).filter(({ input }) => isJudgedByValues(input));
+  return all.length > 0 ? all : history(draw, operations);
 }
 
 const without = (operations: readonly EtcdOperation[]): EtcdOperation[] =>
@@ -64,23 +66,23 @@ const without = (operations: readonly EtcdOperation[]): EtcdOperation[] =>
   );
 
 describe('the whole store by values', () => {
-  it('accepts what the store did, and rejects only what no order explains', () => {
-    const seen = { linearizable: 0, violation: 0, unknown: 0 };
-    for (let seed = 1; seed <= runs; seed++) {
-      const real = history(seed);
-      if (real.length === 0) continue;
-      const verdict = checkWholeStore(without(real), { stepsMax: 100_000 })?.verdict ?? 'unknown';
-      const byRevisions = checkStore({ operations: real, watches: [] }, { stepsMax: 10_000 }).verdict;
-      // What revisions accept, values do.
-      if (byRevisions === 'linearizable') expect(verdict, `seed ${seed}`).toBe('linearizable');
-      const lied = without(mutate(real, drawFrom(seed)));
-      const found = checkWholeStore(lied, { stepsMax: 100_000 })?.verdict ?? 'unknown';
-      if (lied.length <= 7)
-        expect(found, `seed ${seed}`).toBe(hasStoreOrder(lied, silent) ? 'linearizable' : 'violation');
-      seen[found]++;
+  it('accepts what revisions accept', () => {
+    for (let seed = 1; seed <= histories; seed++) {
+      const real = history(drawFrom(seed), 3 + (seed % 10));
+      const { verdict } = checkStore({ operations: real, watches: [] }, { stepsMax: 10_000 });
+      if (verdict === 'linearizable')
+        expect(checkWholeStore(without(real), { stepsMax: 100_000 })?.verdict, `seed ${seed}`).toBe(verdict);
     }
-    expect(seen.violation).toBeGreaterThan(runs / 20);
-    expect(seen.linearizable).toBeGreaterThan(runs / 20);
+  });
+
+  it('is judged as the definition says', () => {
+    expectSame(histories, (draw) => {
+      const real = history(draw, 3 + draw(5));
+      const told = without(draw(2) === 0 ? real : mutate(mutate(real, draw), draw));
+      const verdict = checkWholeStore(told, { stepsMax: 100_000 })?.verdict;
+      expect(verdict).toMatch(/linearizable|violation/);
+      return [told, hasStoreOrder(told, silent), verdict === 'linearizable'];
+    });
   });
 
   it('explains a txn that saw half of another', () => {

@@ -25,7 +25,7 @@ function hasOrder(left: readonly (readonly Step[])[], held: ReadonlyMap<string, 
   });
 }
 
-it('only the order of each process counts, for all registers together', () => {
+it('only the order of each process counts, for all registers together, as the definition says', () => {
   const seen = { true: 0, false: 0 };
   const numRuns = runs(500, 30_000);
   fc.assert(

@@ -180,7 +180,7 @@ function passes(name: string, history: readonly ObjectOperation[]): boolean {
   return (objects[name] as JudgeObject)(history, { stepsMax: 0 }).verdict === 'linearizable';
 }
 
-describe('small histories are judged as the promise says', () => {
+describe('small histories are judged as the definition of the promise says', () => {
   it.each(Object.entries(promises))('%s', (name, promised) => {
     const { holds, output = ({ shown }) => shown } = promised;
     const told = (row: Row, at: number): ObjectOperation => {

@@ -14,11 +14,23 @@ import {
   type MembershipResponse,
 } from '../../../sim/checkers/recipes/membership.ts';
 import { checkAuthWindows, type PermissionChange } from '../../../sim/checkers/recipes/permissions.ts';
-import { type CommittedTransaction, checkTransactions } from '../../../sim/checkers/recipes/transactions.ts';
+import {
+  checkBalances,
+  type CommittedTransaction,
+  checkTransactions,
+} from '../../../sim/checkers/recipes/transactions.ts';
 import { compareStrings } from '../../../core/base/bytes.ts';
 import { drawFrom } from '../linearizability/histories.ts';
 import { runs } from '../../runs.ts';
-import { type Definition, expectAgreement, hasOrder, type Sample, type Told } from '../objects/definition.ts';
+import {
+  type Definition,
+  expectAgreement,
+  expectSame,
+  hasOrder,
+  type Sample,
+  type Told,
+  upTo,
+} from '../objects/definition.ts';
 
 const histories = runs(1000, 100_000);
 const searched = runs(250, 100_000);
@@ -184,6 +196,27 @@ describe('small histories of any kind are judged as the definition says', () => 
       expect(checkTransactions(history).length === 0, JSON.stringify(history)).toBe(wanted);
     }
     expect(Math.min(seen.true, seen.false)).toBeGreaterThan(histories / 20);
+  });
+
+  it('of balances', () => {
+    // All that three accounts can hold, when whoever has a coin may hand it to another.
+    const reached = new Map([['2,1,1', [2, 1, 1]]]);
+    for (const amounts of reached.values())
+      for (const from of upTo(3).filter((at) => amounts[at] !== 0))
+        for (const to of upTo(3)) {
+          const next = amounts.map((each, at) => each - Number(at === from) + Number(at === to));
+          reached.set(next.join(), next);
+        }
+    const all = [...reached.values()];
+    expectSame(histories, (draw) => {
+      const seen = upTo(1 + draw(4)).map(() => all[draw(all.length)] as number[]);
+      const lied = draw(2 * seen.length);
+      const balances = seen.map((amounts, revision) => {
+        return { revision, amounts: amounts.map((each) => each + (revision === lied ? draw(3) - 1 : 0)) };
+      });
+      const wanted = balances.every(({ amounts }) => reached.has(amounts.join()));
+      return [balances, wanted, checkBalances(balances, 4).length === 0];
+    });
   });
 
   it('of permissions', () => {

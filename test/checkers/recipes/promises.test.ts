@@ -34,7 +34,7 @@ function allPairs<Item>(items: readonly Item[], holds: (earlier: Item, later: It
 
 const moments = upTo(40);
 
-describe('small histories are judged as the promise says', () => {
+describe('small histories are judged as the definition of the promise says', () => {
   it('of what a lock protects', () => {
     expectSame(histories, (draw) => {
       const uses = told(

@@ -37,7 +37,10 @@ export function expectAgreement(
     const wanted = hasStoreOrder(history) ? 'linearizable' : 'violation';
     if (changes === 0) expect(wanted, `seed ${seed}: a real order is one`).toBe('linearizable');
     const report = checkStore({ operations: history, watches: [] }, { stepsMax: 100_000 });
-    expect(report.verdict, `seed ${seed}`).toBe(wanted);
+    if (report.verdict !== wanted)
+      expect.fail(
+        `seed ${seed}: expected ${wanted} of\n${history.map((each) => JSON.stringify(each)).join('\n')}`,
+      );
     expect(report.violation === null, `seed ${seed}`).toBe(wanted === 'linearizable');
     seen[wanted]++;
   }

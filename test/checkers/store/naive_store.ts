@@ -5,18 +5,21 @@ import { TinyEtcd } from './tiny_etcd.ts';
 /**
  * The definition, word for word: is there an order of the operations, with any of the unknown ones left out, that respects
  * real time and that the store answers as the history says? Tries them all; for histories of a few operations.
- * `view` is what answers tell.
+ * `view` is what answers tell; `isEnd`: what else is asked of the store behind the last of them.
  */
 export function hasStoreOrder(
   history: readonly EtcdOperation[],
   view: (answer: EtcdResponse) => EtcdResponse = (answer) => answer,
+  isEnd: (store: TinyEtcd) => boolean = () => true,
 ): boolean {
   const store = new TinyEtcd();
   store.past = new Map([[1, []]]);
+  store.events = [];
   return extend(
     history.filter(({ outcome }) => outcome.status !== 'fail'),
     store,
     view,
+    isEnd,
   );
 }
 
@@ -36,8 +39,9 @@ function extend(
   left: readonly EtcdOperation[],
   store: TinyEtcd,
   view: (answer: EtcdResponse) => EtcdResponse,
+  isEnd: (store: TinyEtcd) => boolean,
 ): boolean {
-  if (left.every(({ outcome }) => outcome.status === 'unknown')) return true;
+  if (left.every(({ outcome }) => outcome.status === 'unknown') && isEnd(store)) return true;
   return left.some((operation) => {
     if (left.some((other) => other !== operation && before(other, operation))) return false;
     const next = store.clone();
@@ -49,6 +53,7 @@ function extend(
       left.filter((other) => other !== operation),
       next,
       view,
+      isEnd,
     );
   });
 }

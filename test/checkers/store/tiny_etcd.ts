@@ -37,6 +37,7 @@ export class TinyEtcd {
     for (const [key, pair] of this.pairs) copy.pairs.set(key, pair);
     for (const lease of this.leases) copy.leases.add(lease);
     if (this.past !== null) copy.past = new Map(this.past);
+    if (this.events !== null) copy.events = [...this.events];
     return copy;
   }
 

@@ -30,7 +30,7 @@ export function watchedHistory(seed: number, operations = 300, watches = 4): Etc
 }
 
 /** Without compactions and what they refused, so that watches are owed their previous pairs. */
-function isKept({ input, outcome }: EtcdOperation): boolean {
+export function isKept({ input, outcome }: EtcdOperation): boolean {
   const refused =
     outcome.status === 'ok' && outcome.output.kind === 'error' && outcome.output.error === 'compacted';
   return input.kind !== 'compact' && !refused;
