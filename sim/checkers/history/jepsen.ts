@@ -441,6 +441,7 @@ function registerInput(line: number, f: string, key: string, value: Edn, mayHave
   if (!isVector(pair) || pair.length !== 2)
     throw new HistoryFormatError(line, ':value [OLD NEW]', excerpt(asWritten(value)));
   const [old, next] = pair as readonly [Edn, Edn];
+  if (next === null) throw new HistoryFormatError(line, 'a value to write', 'nil');
   return {
     kind: 'compareAndSwap',
     key,

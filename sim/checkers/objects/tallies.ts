@@ -55,7 +55,12 @@ const setTally: Tally = {
         text: `{}, shows ${value}, which nobody asked to add`,
         operations: [last],
       })),
-      ...repeated(shown).map((value) => ({ text: `{}, shows ${value} twice`, operations: [last] })),
+      ...reads.flatMap((read) =>
+        repeated(listOf(answerOf(read))).map((value) => ({
+          text: `{}, shows ${value} twice`,
+          operations: [read],
+        })),
+      ),
     ];
   },
 };

@@ -120,6 +120,7 @@ describe("Jepsen's etcd log", () => {
       [line('1 :invoke :write 3'), line('1 :invoke :read nil')],
       'line 2: expected process 1 to end its write of line 1 first, found another call, read',
     ],
+    ['a swap for nothing', [line('1 :invoke :cas [1 nil]')], 'line 1: expected a value to write, found nil'],
     ['a write of nothing', [line('1 :invoke :write nil')], 'line 1: expected a value to write, found nil'],
     ['a cas of one value', [line('1 :invoke :cas [1]')], 'line 1: expected :value [OLD NEW], found "[1]"'],
   ])('refuses %s', (_name, lines, message) => {

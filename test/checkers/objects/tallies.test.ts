@@ -73,6 +73,7 @@ const promises: Readonly<Record<string, Promised>> = {
       const last = reads.at(-1) as Row;
       const seen = reads.filter((read) => isBefore(read, last)).flatMap(({ shown }) => shown);
       const owed = adds.filter((add) => isBefore(add, last) || seen.includes(add.value));
+      if (reads.some(({ shown }) => new Set(shown).size < shown.length)) return false;
       return subsetsOf(adds).some(
         (there) =>
           owed.every((add) => there.includes(add)) &&
