@@ -4,10 +4,10 @@
  *     client 1   grant lease 7 for 2 s, from 0 ms to 10 ms
  *     client 2   put with lease 7: lease not found, at 1,500 ms      <- broken: it must last until 2,000 ms
  *
- * The other way, a lease that nobody renews must go. When, depends on the leaders that there were; lease_lives.ts proves it from answers.
+ * The other way, a lease that nobody renews must go. When, depends on the leaders that there were; store/lease_lives.ts proves it from answers.
  */
 import type { EtcdHistory, EtcdOperation, LeaseId } from './history/etcd_history.ts';
-import { type Life, Limits, livesOf } from './lease_lives.ts';
+import { type Life, Limits, livesOf } from './store/lease_lives.ts';
 import {
   countText,
   type Guarantee,

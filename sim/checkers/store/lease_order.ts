@@ -18,8 +18,8 @@ import type { PackedHistory } from './packed_history.ts';
 import type { Guess } from './search.ts';
 import type { Slots } from './slots.ts';
 
-/** `grant over keys`: answered at a revision that put a key on the lease. No end lies between the two, for it would have made the next. */
-type LeaseInput = 'grant' | 'grant over keys' | 'end' | 'use';
+/** `grantOverKeys`: answered at a revision that put a key on the lease. No end lies between the two, for it would have made the next. */
+type LeaseInput = 'grant' | 'grantOverKeys' | 'end' | 'use';
 type LeaseOutput = 'done' | 'refused';
 /** An operation by its position, and what it says of the lease. */
 type Said = readonly [number, LeaseInput, LeaseOutput | undefined];
@@ -30,7 +30,7 @@ const leaseModel: Model<boolean, LeaseInput, LeaseOutput> = {
   initial: false,
   key: Number,
   step: (isThere, input, output) => {
-    if (input === 'grant over keys') return impossible;
+    if (input === 'grantOverKeys') return impossible;
     const mustBeThere = (input !== 'grant') === (output !== 'refused');
     if (isThere !== mustBeThere) return impossible;
     return output === 'refused' ? isThere : input !== 'end';
@@ -260,7 +260,7 @@ class Places {
       return {
         id: i,
         process: at,
-        input: role[i] === Role.grant && withKeys.has(low) ? 'grant over keys' : input,
+        input: role[i] === Role.grant && withKeys.has(low) ? 'grantOverKeys' : input,
         callNs: low * width + (made === undefined ? (ranks[2 * at] as number) : 0),
         callSequence: 0,
         returnNs: high * width + (made === undefined ? (ranks[2 * at + 1] as number) : 0),

@@ -17,7 +17,7 @@ import {
   type RangeAnswer,
   revisionOf,
 } from '../history/etcd_history.ts';
-import { type Life, livesOf } from '../lease_lives.ts';
+import { type Life, livesOf } from './lease_lives.ts';
 import {
   addAnsweredPlainly,
   addUnansweredPlainly,

@@ -12,8 +12,8 @@
  *     4 s of work for the revoke                     |=====|
  *     whoever finds it alive after that                      x   has found an immortal lease
  */
-import type { RequestOp } from '../../core/api/kv.ts';
-import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
+import type { RequestOp } from '../../../core/api/kv.ts';
+import { nsPerMs, nsPerSecond } from '../../../core/limits.ts';
 import {
   type EtcdOperation,
   type EtcdResponse,
@@ -22,7 +22,7 @@ import {
   headerOf,
   isLocalRead,
   type LeaseId,
-} from './history/etcd_history.ts';
+} from '../history/etcd_history.ts';
 
 /** What a history tells of one lease. */
 export interface Life {
