@@ -73,6 +73,7 @@ const promises: Readonly<Record<string, Promised>> = {
       const last = reads.at(-1) as Row;
       const seen = reads.filter((read) => isBefore(read, last)).flatMap(({ shown }) => shown);
       const owed = adds.filter((add) => isBefore(add, last) || seen.includes(add.value));
+      if (reads.some(({ shown }) => new Set(shown).size < shown.length)) return false;
       return subsetsOf(adds).some(
         (there) =>
           owed.every((add) => there.includes(add)) &&
@@ -180,7 +181,7 @@ function passes(name: string, history: readonly ObjectOperation[]): boolean {
   return (objects[name] as JudgeObject)(history, { stepsMax: 0 }).verdict === 'linearizable';
 }
 
-describe('small histories are judged as the promise says', () => {
+describe('small histories are judged as the definition of the promise says', () => {
   it.each(Object.entries(promises))('%s', (name, promised) => {
     const { holds, output = ({ shown }) => shown } = promised;
     const told = (row: Row, at: number): ObjectOperation => {
