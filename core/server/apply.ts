@@ -68,7 +68,7 @@ import {
 } from './state.ts';
 
 /** What entries ask for, read once for all members. */
-const requests = new SharedByEntry(({ data }) => readRaftEntry(data));
+export const entryRequests = new SharedByEntry(({ data }) => readRaftEntry(data));
 
 /** The member whose state it is, and what it does about what was applied. */
 export interface ApplierHost {
@@ -241,7 +241,7 @@ export class Applier {
   }
 
   private applyNormal(entry: Entry, isNew: boolean): void {
-    const read = this.known.get(entry.data) ?? requests.of(entry);
+    const read = this.known.get(entry.data) ?? entryRequests.of(entry);
     // Entries stay in memory for a while: not twice.
     this.known.delete(entry.data);
     if (read.kind === 'v2') this.applyV2(decodeV2Request(read.bytes), isNew);
@@ -349,7 +349,7 @@ function entryName(entry: Entry): string {
 
 function requestName(entry: Entry): string {
   if (entry.type !== EntryType.normal) return 'a change of the membership';
-  const read = requests.of(entry);
+  const read = entryRequests.of(entry);
   return read.kind === 'v3' ? read.request.kind.replaceAll('_', ' ') : `${read.kind} request`;
 }
 
@@ -363,7 +363,7 @@ function lostEntries(entry: Entry, applied: AppliedPosition): WalError {
 
 function isAuthChange(entry: Entry): boolean {
   if (entry.type !== EntryType.normal || entry.data.length === 0) return false;
-  const read = requests.of(entry);
+  const read = entryRequests.of(entry);
   return read.kind === 'v3' && isAuthRequest(read.request);
 }
 

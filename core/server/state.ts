@@ -151,7 +151,7 @@ export function readTree({ data }: Snapshot, v2: V2Store, membership: Membership
  * Alarms that members have raised, kept in the backend and alike on all: NOSPACE refuses what makes the database grow, CORRUPT
  * refuses everything about keys and leases, until a person disarms them (etcd: v3alarm).
  */
-class Alarms {
+export class Alarms {
   private readonly raised = new Map<string, AlarmMember>();
 
   /** What a backend holds, at the start and after a snapshot replaced it. Throws ProtobufError. */

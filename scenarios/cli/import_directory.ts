@@ -21,7 +21,7 @@ import { WalError } from '../../core/storage/wal/record.ts';
 import { noSnapshot, verifyWal } from '../../core/storage/wal/recover.ts';
 import { scheduledCompactKey } from '../../core/store/mvcc/compaction.ts';
 import { decodeRecord, decodeRevision, parseRevisionKey } from '../../core/store/mvcc/revision.ts';
-import { type ImportedDirectory, recordOf } from '../../sim/etcd/imported.ts';
+import { type ImportedDirectory, recordOf } from '../../sim/etcd/world.ts';
 import type { ImportedRecord, RunOptions } from '../../sim/trace/run_info.ts';
 import { flagTexts, type Parsed } from './command.ts';
 import { type DumpedSnap, dumpSnaps, dumpWal, findMember, type WalDump } from './data_directory.ts';

@@ -28,12 +28,14 @@ function* twoChanges(story: Story, leader: number, heir: number): Script<readonl
   const { random, spares } = story;
   const grows = spares.length > 1 && (story.members.length < 4 || random.chance(1, 3));
   const chosen = grows ? story.some(2, spares) : story.some(2, story.others(leader));
+  // What both ask for is refused the second time: when it is applied, for neither member knew of the other's.
+  if (random.chance(1, 4)) chosen.fill(chosen[0] ?? leader);
   for (const [position, member] of chosen.entries()) {
     const via = position === 0 || story.leader() === 0 ? leader : story.leader();
     story.ask(grows ? 'addMember' : 'removeMember', member, via);
     if (position === 0) yield* between(story, leader, heir);
   }
-  return grows ? chosen : [];
+  return grows ? [...new Set(chosen)] : [];
 }
 
 /** What the leader's change does to the others does not get to them. */

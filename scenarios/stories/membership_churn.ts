@@ -18,10 +18,21 @@ function heard(story: Story, answer: string): boolean {
   return answer === 'ok';
 }
 
+/** A learner's answers count for nothing: not for entries, not for reads, not for a leader's right to lead. */
+function* leaveWithLeader(story: Story, learner: number): Script {
+  yield* story.untilCaughtUp(learner, 2000);
+  const leader = story.leader();
+  if (leader === 0 || !story.members.includes(learner)) return;
+  story.partition([leader, learner], story.others(leader, learner));
+  yield* story.sleepBetween(500, 4000);
+  story.heal();
+}
+
 function* grow(story: Story, spare: number): Script {
   const asLearner = story.random.chance(1, 2);
   const answer = yield* story.addMember(spare, asLearner ? 'addLearner' : 'addMember');
   if (!heard(story, answer) || !asLearner) return;
+  if (story.random.chance(1, 2)) yield* leaveWithLeader(story, spare);
   for (let tries = 0; tries < 20 && story.isLearner(spare); tries++) {
     yield* story.sleepBetween(100, 600);
     if (heard(story, yield* story.admin('promoteMember', spare))) story.reached(promoted);

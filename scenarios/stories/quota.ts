@@ -3,7 +3,7 @@ import { nodeId } from '../../core/base/ids.ts';
 import { bytes, endOfKeys, prefixRange } from '../../core/client/keys.ts';
 import type { Scenario, Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { noSpace } from '../workloads/space.ts';
+import { judgeAlarms, noSpace } from '../workloads/space.ts';
 
 const prefix = 'big/';
 
@@ -43,6 +43,7 @@ function* makeRoom(client: WorkloadClient): Script {
     const listed = yield* etcd.call({ kind: 'alarm', alarm: { action: 'GET' } });
     const alarms =
       listed.status === 'ok' && listed.response.kind === 'alarm' ? listed.response.alarm.alarms : null;
+    if (alarms !== null && alarms.length > 0) client.note('alarm', {});
     if (alarms === null || (alarms.length === 0 && !client.over)) continue;
     if (!(yield* empty(client))) continue;
     for (const { memberID, alarm } of alarms) {
@@ -102,6 +103,7 @@ export const quota: Scenario = {
     }
   },
   windDownMs: quotaWindDownMs,
+  judge: judgeAlarms,
   sometimes: [
     topicGoal('the database was full', 'full'),
     topicGoal('a full database still answered and deleted', 'deleted'),

@@ -17,7 +17,10 @@ function* slowDown(story: Story): Script {
   story.slowClient(reader, stops || { takeEveryMs: story.random.between(5, 60) });
   yield* story.sleepBetween(500, 2500);
   if (stops) story.reached(notRead);
+  const ends = story.some(story.random.below(2));
+  for (const member of ends) story.crash(member, 'keep', true);
   story.slowClient(reader, false);
+  for (const member of ends) story.restart(member);
 }
 
 /** Its clients stay with it, while the others throw away the log that it lacks. */
@@ -38,7 +41,8 @@ export const slowReaders: Scenario = {
   membersMin: 2,
   clients: readers + 3,
   durationMs: 16_000,
-  member: { snapshotCount: 30, catchUpEntries: 3 },
+  // Answers come in fragments, so that a stream which is not read stops in the midst of one.
+  member: { snapshotCount: 30, catchUpEntries: 3, watchResponseBytesMax: 200 },
   workload: roles(
     [
       {

@@ -55,7 +55,6 @@ export const authKinds: readonly RequestKind[] = [
   ...Array.from({ length: 6 }, () => 'role_grant_permission' as const),
 ];
 
-const watchesMax = 3;
 const ttlSecondsMax = 5;
 /** Ids of a client's own leases begin at its number times this. */
 const leasesPerClient = 1000;
@@ -71,6 +70,8 @@ export function amongAnyCalls(options: TrafficOptions, workload: Workload): Work
 class AnyCalls extends Traffic {
   private compacted = 0;
   private readonly watches: WatchHandle[] = [];
+  /** Some keep many: the tree in which a member finds them has levels only then. */
+  private readonly watchesMax = this.random.fork('watches').pick([3, 3, 16]);
   private leases = 0;
   /** The last lease that it was granted, and when that ends unless it is renewed. */
   private lease: { readonly id: LeaseId; endNs: number } | null = null;
@@ -137,7 +138,7 @@ class AnyCalls extends Traffic {
   /** Opens one, asks one how far it is, or ends one. What they hear is written down, whether it is read or not. */
   private *watch(): Script {
     const { etcd, random, watches } = this;
-    if (watches.length < watchesMax && random.chance(1, 2)) {
+    if (watches.length < this.watchesMax && random.chance(this.watchesMax - 1, this.watchesMax + 1)) {
       const request = anyWatchRequest(random, this.options());
       if (request.kind !== 'create') return;
       const { watch_id: _, ...create } = request.create;
@@ -150,7 +151,7 @@ class AnyCalls extends Traffic {
     if (watches.length === 0) return;
     const at = random.below(watches.length);
     const watch = watches[at] as WatchHandle;
-    const isOver = random.chance(1, 4);
+    const isOver = random.chance(this.watchesMax, this.watchesMax + 9);
     if (!isOver) yield* watch.progress();
     const heard = yield* watch.next(random.between(1, 40));
     if (heard?.kind === 'compacted') this.compacted = Math.max(this.compacted, heard.compactRevision);

@@ -33,8 +33,36 @@ interface AuthChurnOptions {
   readonly quietMs: number;
 }
 
-/** Who comes and goes: a user that root adds, changes and deletes. */
+/** Who comes and goes: as a user that root adds, changes and deletes, or as the regular, whose password root changes all the time. */
 const guest = 5;
+const regular = bytes('regular');
+const passwords = ['secret', 'other', ''].map(bytes);
+/** He may write more than he may read, and read what has a gap. */
+const regularsRights = [
+  { permType: 'WRITE', key: bytes('a'), range_end: bytes('g') },
+  { permType: 'READ', key: bytes('a'), range_end: bytes('b') },
+  { permType: 'READ', key: bytes('c'), range_end: bytes('e') },
+] as const;
+
+/** A lease that outlasts the run, with a key that no role ever has. */
+const rootsLease = 777n;
+const rootsKey = bytes('Own');
+
+/** What no user may have done. None of it does harm once auth is off. */
+const rootsAlone: readonly ClientRequest[] = [
+  { kind: 'lease_revoke', lease_revoke: { ID: rootsLease } },
+  { kind: 'lease_keep_alive', lease_keep_alive: { ID: rootsLease } },
+  { kind: 'lease_time_to_live', lease_time_to_live: { ID: rootsLease, keys: true } },
+  { kind: 'lease_leases', lease_leases: {} },
+  ...guardedKeys.flatMap((key): ClientRequest[] => {
+    const put = { kind: 'put', put: { key: bytes(key), value: rootsKey, lease: rootsLease } } as const;
+    return [put, { kind: 'txn', txn: always([put]) }];
+  }),
+  { kind: 'alarm', alarm: { action: 'DEACTIVATE', memberID: 1n, alarm: 'NOSPACE' } },
+  { kind: 'defragment', defragment: {} },
+  { kind: 'hash', hash: {} },
+  { kind: 'member_update', member_update: { ID: 1n, peerURLs: [bytes('http://n1:2380')] } },
+];
 
 /**
  * The first client is root and gives and takes permissions; the others try what they may, and what they may not. Root also changes other users and
@@ -64,10 +92,8 @@ function* surely(client: WorkloadClient, request: ClientRequest): Script<boolean
   }
 }
 
-function* rule(client: WorkloadClient, quietMs: number): Script {
-  const { etcd, random } = client;
-  const users = Array.from({ length: 6 }, (_, i) => i + 2);
-  const name = bytes('root');
+/** Root, the users with a role each, the regular, and root's lease; then auth is switched on. */
+function* establish(client: WorkloadClient, name: ByteString, users: readonly number[]): Script {
   yield* surely(client, { kind: 'user_add', user_add: { name, password: userPassword } });
   yield* surely(client, { kind: 'role_add', role_add: { name } });
   yield* surely(client, { kind: 'user_grant_role', user_grant_role: { user: name, role: name } });
@@ -77,17 +103,34 @@ function* rule(client: WorkloadClient, quietMs: number): Script {
     yield* surely(client, { kind: 'role_add', role_add: { name: role } });
     yield* surely(client, { kind: 'user_grant_role', user_grant_role: { user, role } });
   }
+  yield* surely(client, { kind: 'user_add', user_add: { name: regular, password: userPassword } });
+  yield* surely(client, { kind: 'role_add', role_add: { name: regular } });
+  yield* surely(client, { kind: 'user_grant_role', user_grant_role: { user: regular, role: regular } });
+  for (const perm of regularsRights)
+    yield* surely(client, { kind: 'role_grant_permission', role_grant_permission: { name: regular, perm } });
+  yield* surely(client, { kind: 'lease_grant', lease_grant: { ID: rootsLease, TTL: 3600 } });
+  yield* surely(client, { kind: 'put', put: { key: rootsKey, value: name, lease: rootsLease } });
   yield* surely(client, { kind: 'auth_enable', auth_enable: {} });
+}
+
+function* rule(client: WorkloadClient, quietMs: number): Script {
+  const { etcd, random } = client;
+  const users = Array.from({ length: 6 }, (_, i) => i + 2);
+  const name = bytes('root');
+  yield* establish(client, name, users);
   while ((yield* etcd.authenticate(name, userPassword)).status !== 'ok') yield* client.sleep(100);
   client.note('ruled', {});
   while (!client.over) {
     yield* client.sleep(random.between(50, 400));
     if (random.chance(1, 2)) yield* meddle(client, random.pick(users));
     else yield* change(client, random.pick(users), random.pick(guardedKeys), random.chance(1, 2));
+    const password = random.pick(passwords);
+    yield* etcd.call({ kind: 'user_change_password', user_change_password: { name: regular, password } });
   }
   if (quietMs > 0) yield* client.sleep(quietMs);
   // The rest of the run asks without a name, and may do everything.
   const callNs = yield* etcd.now();
+  client.note('abdicates', {});
   yield* surely(client, { kind: 'auth_disable', auth_disable: {} });
   const returnNs = yield* etcd.now();
   for (const number of users) {
@@ -119,17 +162,15 @@ const keyKinds = ['put', 'range', 'delete_range', 'txn'] as const;
 function* visit(client: WorkloadClient): Script {
   const { etcd, random } = client;
   while (!client.over) {
-    const [name, password] = [bytes(random.pick(['u1', 'u2'])), bytes(random.pick(['secret', 'other', '']))];
-    const signedIn = yield* etcd.authenticate(name, password);
-    for (
-      let calls = signedIn.status === 'ok' ? random.between(5, 30) : 0;
-      calls > 0 && !client.over;
-      calls--
-    ) {
+    const name = random.chance(2, 3) ? regular : bytes(random.pick(['u1', 'u2']));
+    const signedIn = yield* etcd.authenticate(name, random.pick(passwords));
+    // Short visits, so that a sign-in meets a change of the password; long ones, so that a token does.
+    const calls = signedIn.status === 'ok' ? random.pick([1, 1, 2, 2, 10, 30]) : 0;
+    for (let call = 0; call < calls && !client.over; call++) {
       yield* etcd.call(anyClientRequest(random, { kinds: keyKinds }));
       yield* client.sleep(random.between(10, 60));
     }
-    yield* client.sleep(random.between(20, 200));
+    yield* client.sleep(random.between(5, 50));
   }
   yield* etcd.signOut();
 }
@@ -165,6 +206,10 @@ function* obey(client: WorkloadClient, trespass: boolean): Script {
   for (let count = 1; !client.over; count++) {
     yield* client.sleep(random.between(10, 120));
     if (random.chance(1, 4)) yield* etcd.call(anyClientRequest(random, { kinds: keyKinds }));
+    if (random.chance(1, 8)) {
+      const request = random.pick(rootsAlone);
+      if ((yield* etcd.call(request)).status === 'ok') client.note('overreach', { user, kind: request.kind });
+    }
     if (trespass && random.chance(1, 2)) {
       yield* tryOtherWays(client, user, guardedKeys);
       continue;
@@ -191,16 +236,26 @@ export function judgeAuth({ notes }: Observed): readonly ScenarioCheck[] {
   const made = about('attempt');
   const attempts = made.map(({ data }) => data as Attempt);
   const found = checkAuthWindows(changes, attempts);
+  const endNs = about('abdicates')[0]?.ns ?? Infinity;
+  const overreaches = about('overreach')
+    .filter(({ ns }) => ns < endNs)
+    .map(({ data, ns: atNs }) => {
+      const { user, kind } = data as { readonly user: string; readonly kind: string };
+      return {
+        sentence: `${user} was granted a ${kind.replaceAll('_', ' ')} that only root may ask for`,
+        atNs,
+      };
+    });
   return [
     {
       name: 'permissions hold',
       guarantee:
         'Nobody reads or writes what his role did not allow at any moment of the attempt, nor is refused what it allowed all the time (etcd, role-based access control).',
       detail: `${attempts.length} attempts, ${changes.length / 2} changes`,
-      violations: found.map(({ sentence, involved }) => ({
-        sentence,
-        atNs: made[involved[0] ?? 0]?.ns ?? 0,
-      })),
+      violations: [
+        ...found.map(({ sentence, involved }) => ({ sentence, atNs: made[involved[0] ?? 0]?.ns ?? 0 })),
+        ...overreaches,
+      ],
     },
   ];
 }

@@ -1,5 +1,6 @@
 /** A database that is full (etcd: NOSPACE): what writers hear, and the last thing that a person does after making room. */
 import type { WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 
 export const noSpace = 'etcdserver: mvcc: database space exceeded';
@@ -11,4 +12,22 @@ export function* disarmAlarms({ etcd }: WorkloadClient): Script {
   for (const { memberID, alarm } of listed.response.alarm.alarms) {
     yield* etcd.call({ kind: 'alarm', alarm: { action: 'DEACTIVATE', memberID, alarm } });
   }
+}
+
+/** One alarm may be lost with its member or its leader. */
+const refusalsUnalarmedMax = 100;
+
+/** By the notes `full`, of a writer who was refused, and `alarm`, of who saw one. */
+export function judgeAlarms({ notes }: Observed): readonly ScenarioCheck[] {
+  const refusals = notes.filter(({ topic }) => topic === 'full');
+  const late = notes.some(({ topic }) => topic === 'alarm') ? undefined : refusals[refusalsUnalarmedMax];
+  const sentence = 'writes are refused for want of space, and no alarm says so';
+  return [
+    {
+      name: 'a full database raises its alarm',
+      guarantee: 'A member that has no room for a write raises NOSPACE for all (etcd: space quota).',
+      detail: `${refusals.length} refusals`,
+      violations: late === undefined ? [] : [{ sentence, atNs: late.ns }],
+    },
+  ];
 }

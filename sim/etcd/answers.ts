@@ -9,18 +9,17 @@
  */
 import { type ErrorResponse, errors } from '../../core/api/errors.ts';
 import type { ClientRequest, ClientResponse } from '../../core/api/rpcs.ts';
-import { type ByteString, compareStrings, emptyByteString, fromText, toText } from '../../core/base/bytes.ts';
+import { type ByteString, compareStrings, fromText, toText } from '../../core/base/bytes.ts';
 import { nsPerSecond, v2TreeBytesMax } from '../../core/limits.ts';
 import type { Random } from '../../core/ports.ts';
 import { growthBytes } from '../../core/server/apply.ts';
 import type { MemberConfig } from '../../core/server/config.ts';
 import type { Member } from '../../core/server/member.ts';
 import type { MemberState } from '../../core/server/state.ts';
-import { Buckets } from '../../core/storage/backend/bucket_names.ts';
 import type { AuthAnswer } from '../../core/store/auth/errors.ts';
 import { type AuthInfo, SimpleTokens, type TokenGrant } from '../../core/store/auth/tokens.ts';
-import { decodeLease } from '../../core/store/lease/lease.ts';
 import type { Guarantee } from '../checkers/linearizability/report.ts';
+import { storedLeases } from './audit.ts';
 
 export const answerGuarantees = {
   neededRefusals: {
@@ -96,7 +95,9 @@ export class Answers {
       if (reason !== undefined) this.onRefusal(id, request.kind, response.message, reason(at, request));
     } else if (response.kind === 'lease_leases') {
       const told = response.lease_leases.leases.map(({ ID }) => `${ID}`);
-      this.onTold(id, 'leases', listText(told), listText(storedLeases(at.state)));
+      // From the backend: the list is made from the lessor's memory.
+      const stored = storedLeases(at.state.backend).map((lease) => `${lease.id}`);
+      this.onTold(id, 'leases', listText(told), listText(stored));
     } else if (response.kind === 'member_list') {
       const told = response.member_list.members.map(({ ID, name, isLearner, peerURLs, clientURLs }) =>
         memberText(ID, toText(name), isLearner, [...peerURLs, ...clientURLs].map(toText)),
@@ -167,18 +168,6 @@ function knownMembers({ membership, ids }: MemberState): string[] {
     .map(({ id, name, isLearner, peerUrls, clientUrls }) =>
       memberText(ids.foreign(id), asSent(name), isLearner, [...peerUrls, ...clientUrls].map(asSent)),
     );
-}
-
-/** From the backend: the list is made from the lessor's memory. */
-function storedLeases({ backend }: MemberState): string[] {
-  const ids: string[] = [];
-  const view = backend.read();
-  view.visit(Buckets.lease, emptyByteString, undefined, (_key, value) => {
-    ids.push(`${decodeLease(value).id}`);
-    return true;
-  });
-  view.end();
-  return ids;
 }
 
 /** A process' tokens, and beside them a book of those that must still be good: given out here, used in time, and ended by nobody. */

@@ -94,7 +94,7 @@ export class Cluster extends EventLoop implements StoryHost {
   }
 
   /** Gives new violations their place and time on the timeline. */
-  private noteViolations(): void {
+  noteViolations(): void {
     const { invariants, trace } = this.world;
     // The last row before was written by what broke it.
     const cause = trace.length - 1;

@@ -9,11 +9,13 @@
  * counts on its lease for longer than it surely lasts, or resumes a watch at the wrong place.
  * What must happen in time is in liveness.ts.
  */
+import type { WatchResponse } from '../../core/api/watch.ts';
 import { type ByteString, emptyByteString } from '../../core/base/bytes.ts';
 import type { WatchAnswer } from '../../core/client/api.ts';
-import { nsPerMs } from '../../core/limits.ts';
+import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import type { Backend } from '../../core/storage/backend/backend.ts';
 import { Buckets } from '../../core/storage/backend/bucket_names.ts';
+import type { Lease } from '../../core/store/lease/lease.ts';
 import { decodeKey, parseRevisionKey, revisionKey } from '../../core/store/mvcc/revision.ts';
 import type { Guarantee } from '../checkers/linearizability/report.ts';
 import type { Voters } from './quorums.ts';
@@ -57,12 +59,22 @@ export const conductGuarantees = {
   confirmedReads: {
     name: 'reads are confirmed after they came',
     guarantee:
-      'A leader serves a read only when a quorum has answered it since the read came (Raft thesis 6.4, ReadIndex).',
+      'A leader serves a read only when a quorum has answered it since the read came, and nobody answers it before having applied all that was committed then (Raft thesis 6.4, ReadIndex).',
+  },
+  uniqueProposals: {
+    name: 'no two proposals have one id',
+    guarantee:
+      'A member gives no id to two proposals, also not after a restart: it would answer a client with the outcome of somebody else’s entry (etcd: idutil).',
   },
   leadersRenew: {
     name: 'leases are renewed by who leads',
     guarantee:
       'A leader that was deposed renews no lease once the next one may have let it run out, and one that stood still asks a quorum first (etcd: Lease API, issue 15247).',
+  },
+  leaseTimes: {
+    name: 'leaders give leases their time',
+    guarantee:
+      'A leader lets no lease end before the time that its client was promised, nor later than its time to live and an election from now (etcd: Lease API).',
   },
   claimedLeases: {
     name: 'clients claim no lease too long',
@@ -73,6 +85,11 @@ export const conductGuarantees = {
     name: 'watches go on where they were',
     guarantee:
       'On a new stream a client asks for the revision after the last that its watch heard of, and never for one before its start (etcd: Watch API, resumable).',
+  },
+  endedWatches: {
+    name: 'watches end',
+    guarantee:
+      'A member sends no events for a watch that it has told to be over, or on a stream that was closed (etcd: Watch API, cancel).',
   },
   handedOn: {
     name: 'clients hand on what they heard',
@@ -103,6 +120,8 @@ type Tell = (invariant: ConductInvariant, sentence: string, members: readonly nu
 const leaderTrustedNs = 800 * nsPerMs;
 /** Within two election timeouts a leader that nobody hears finds that out; the next one lets leases run longer meanwhile. */
 const deposedLeaderNs = 2500 * nsPerMs;
+/** A new leader adds an election's timeout, and more where a thousand leases would end together. */
+const leaseSlackMs = 3000;
 /** Older ones are not judged. */
 const readsRemembered = 512;
 
@@ -139,6 +158,12 @@ export class Conduct {
   private readonly shown: { readonly term: number; index: number }[] = [];
   /** Who was asked by whom about which term, at a time when it had no leader to keep. */
   private readonly mayAgree = new Set<string>();
+  /** By member, over all its starts: the entries for which it has answered, by the ids of their proposals. */
+  private readonly proposals: Map<number, number>[] = [];
+  /** By lease: what its client was last promised. */
+  private readonly promised = new Map<bigint, { readonly ttl: number; readonly untilNs: number }>();
+  /** By stream: the ids of its watches that are over; null: it is closed. */
+  private readonly ended = new Map<number, Set<number> | null>();
   private newestTerm = 0;
   private newestLeader = 0;
   private electedNs = 0;
@@ -309,6 +334,67 @@ export class Conduct {
     this.tell('leadersRenew', sentence, [leader]);
   }
 
+  /** A member of this term says that a lease lasts, to a request that came then. A deposed leader's word the next one can't know. */
+  onLeasePromised(
+    term: number,
+    { ID, TTL: ttl }: { readonly ID: bigint; readonly TTL: number },
+    cameNs: number,
+  ): void {
+    if (term >= this.newestTerm) this.promised.set(ID, { ttl, untilNs: cameNs + ttl * nsPerSecond });
+  }
+
+  /** A leader measures the time of these leases. No clock of the run has ever been wrong. */
+  onLeaseTimes(
+    leader: number,
+    term: number,
+    leases: readonly Pick<Lease, 'id' | 'ttl' | 'remainingTtl' | 'expiryMs'>[],
+    nowNs: number,
+  ): void {
+    if (term < this.newestTerm) return;
+    this.looked.leaseTimes++;
+    for (const { id, ttl, remainingTtl, expiryMs } of leases) {
+      const promise = this.promised.get(id);
+      // The next leader would go by the checkpoint.
+      const endMs = remainingTtl > 0 ? Math.min(expiryMs, nowNs / nsPerMs + remainingTtl * 1000) : expiryMs;
+      // With another time to live it was granted anew.
+      const earlyMs = promise?.ttl === ttl ? promise.untilNs / nsPerMs - endMs : 0;
+      const lateMs = expiryMs - (nowNs / nsPerMs + ttl * 1000);
+      if (earlyMs >= 1)
+        this.tell(
+          'leaseTimes',
+          `${this.nameOf(leader)} lets lease ${id} end ${Math.round(earlyMs)} ms before what was promised`,
+          [leader],
+        );
+      else if (lateMs > leaseSlackMs)
+        this.tell(
+          'leaseTimes',
+          `${this.nameOf(leader)} lets lease ${id} end ${Math.round(lateMs)} ms beyond its time to live`,
+          [leader],
+        );
+    }
+  }
+
+  onWatchAnswer(
+    member: number,
+    stream: number,
+    { watch_id: id, created, canceled, events }: WatchResponse,
+  ): void {
+    if (!this.ended.has(stream)) this.ended.set(stream, new Set());
+    const ended = this.ended.get(stream);
+    this.looked.endedWatches++;
+    if (events.length > 0 && ended?.has(id) !== false)
+      this.tell('endedWatches', `${this.nameOf(member)} sends events for watch ${id}, which is over`, [
+        member,
+      ]);
+    if (created) ended?.delete(id);
+    else if (canceled) ended?.add(id);
+  }
+
+  /** The member has heard that. */
+  onStreamClosed(stream: number): void {
+    this.ended.set(stream, null);
+  }
+
   /** A client asks a new stream for a watch's events from `revision` on. */
   onResumed(client: number, watch: number, revision: number, nextRevision: number): void {
     this.looked.resumedWatches++;
@@ -346,6 +432,28 @@ export class Conduct {
     if (left === 0) return;
     const sentence = `${this.nameOf(member)} is done with the compaction at revision ${revision}, and still stores ${left} of the changes that it removes`;
     this.tell('compactionRemoves', sentence, [member]);
+  }
+
+  /** It has answered for the entry at `index`, which it knew by this id. */
+  onProposalDone(member: number, id: number, index: number): void {
+    this.looked.uniqueProposals++;
+    const known = (this.proposals[member] ??= new Map());
+    const before = known.get(id) ?? index;
+    known.set(id, index);
+    if (before === index) return;
+    this.tell(
+      'uniqueProposals',
+      `${this.nameOf(member)} has proposed entries ${before} and ${index} under one id`,
+      [member],
+    );
+  }
+
+  /** A linearizable read is answered. Clients can tell only if one of them had heard of the entry, and it was of these keys. */
+  onRead(member: number, appliedIndex: number, committedIndex: number): void {
+    this.looked.confirmedReads++;
+    if (appliedIndex >= committedIndex) return;
+    const sentence = `${this.nameOf(member)} answers a read at entry ${appliedIndex}, and entry ${committedIndex} was committed when it came`;
+    this.tell('confirmedReads', sentence, [member]);
   }
 
   // --- reads that others pass on to the leader

@@ -74,6 +74,7 @@ export function finale(cluster: Cluster, windDownMs = 0): Finale {
     if (difference() !== null) cluster.run(untilNs, () => difference() === null);
   });
   const diverged = difference() ?? differentHashes(cluster) ?? silentWatch(cluster);
+  if (diverged === null) auditAll(cluster);
   const why = stalled === null && diverged !== null ? whoWaits(cluster) : waiting;
   return { judged: true, stalled, waiting: why, diverged, lost: lost(), healedNs, woundDown, asked };
 }
@@ -267,6 +268,20 @@ function up({ processes, members }: Cluster): Up[] {
   return processes.flatMap(({ number, member }) =>
     member === null || !members.includes(number) ? [] : [{ number, member }],
   );
+}
+
+function auditAll(cluster: Cluster): void {
+  for (const { member, disk, config } of cluster.processes) {
+    const { state = null, configuration = null } = member ?? {};
+    if (
+      state !== null &&
+      configuration !== null &&
+      disk.faultsHit === 0 &&
+      cluster.members.includes(config.id)
+    )
+      cluster.world.invariants.audit.lookAtAll(state, config, configuration);
+  }
+  cluster.noteViolations();
 }
 
 /** Null if every watcher of every member was handed all that the store did (etcd: Watch API, reliable), else who was not. */

@@ -115,6 +115,12 @@ export class Interventions extends AnyInterventions {
     this.send(via, adminRequest(request, member), cause);
   }
 
+  /** A look at the alarms is an entry, as in etcd. Nobody waits for the answers. */
+  flood(member: number, count: number, cause: number): void {
+    for (let left = count; left > 0 && this.machine(member).serves; left--)
+      this.send(member, { kind: 'alarm', alarm: { action: 'GET' } }, cause, 0);
+  }
+
   /**
    * Asks a member for a linearizable read, which changes nothing and is no client's. Returns the call's number, 0 if it can't be asked
    * now.
@@ -125,8 +131,7 @@ export class Interventions extends AnyInterventions {
     return this.send(via, { kind: 'range', range: { key: fromText(key) } }, cause);
   }
 
-  private send(via: number, request: ClientRequest, cause: number): number {
-    const call = this.world.admin.ask();
+  private send(via: number, request: ClientRequest, cause: number, call = this.world.admin.ask()): number {
     const envelope = {
       client: adminEndpoint,
       call: requestId(call),

@@ -15,6 +15,7 @@ import { assert } from '../../core/base/assert.ts';
 import { memberLimits, nsPerMs, unappliedEntriesMax } from '../../core/limits.ts';
 import type { Guarantee } from '../checkers/linearizability/report.ts';
 import { answerGuarantees, Answers } from './answers.ts';
+import { Audit, auditGuarantees } from './audit.ts';
 import { Conduct, conductGuarantees } from './conduct.ts';
 import {
   Ballots,
@@ -83,6 +84,7 @@ export const invariantGuarantees = {
   ...standingGuarantees,
   ...conductGuarantees,
   ...answerGuarantees,
+  ...auditGuarantees,
   noPanic: {
     name: 'no member panics',
     guarantee: 'No member ever finds itself in a state that its own assertions rule out (etcd: no panic).',
@@ -93,7 +95,7 @@ export type InvariantName = keyof typeof invariantGuarantees;
 
 /** What these find is no loss by itself: it says why one came, or may come. */
 export const reasonInvariants: ReadonlySet<InvariantName> = new Set(
-  Object.keys({ ...conductGuarantees, ...answerGuarantees }) as InvariantName[],
+  Object.keys({ ...conductGuarantees, ...answerGuarantees, ...auditGuarantees }) as InvariantName[],
 );
 
 /** When one of these breaks nothing is lost yet: a run goes on to its end, so that it can be seen what comes of it. */
@@ -151,6 +153,8 @@ export class Invariants {
   readonly brokenAsExpected = zeros();
   /** How often each was looked at, for the report: a check that never looked has not passed. */
   readonly looked = zeros();
+  /** The last entry that anybody knows to be committed. */
+  committedIndex = 0;
 
   /** What the members' disks really hold of their logs. */
   readonly logs: DurableLogs;
@@ -163,13 +167,14 @@ export class Invariants {
   readonly conduct: Conduct;
   /** What no history can judge. */
   readonly answers: Answers;
+  /** What is held twice. */
+  readonly audit: Audit;
 
   private readonly leaderOfTerm = new Map<number, number>();
   private readonly entriesByIndex: Map<number, EntryFact>[] = [];
   private readonly appliedHashes: number[] = [];
   private readonly appliedDigests: number[] = [];
   private readonly promises: Promises[];
-  private committedIndex = 0;
   private committedTerm = 0;
   private committedDuringTerm = 0;
   private ackedIndex = 0;
@@ -189,6 +194,7 @@ export class Invariants {
     this.standing = new Standing(nameOf, tell, this.looked);
     this.conduct = new Conduct(nameOf, tell, this.looked);
     this.answers = new Answers(nameOf, tell, this.looked);
+    this.audit = new Audit(nameOf, tell, this.looked);
     this.promises = Array.from({ length: members + 1 }, () => ({
       term: 0,
       vote: 0,

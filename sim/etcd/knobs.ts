@@ -20,6 +20,7 @@ import type { MemberSettings } from './scenario.ts';
 const standards = {
   ...memberLimits,
   leaseCheckpointMs: leaseCheckpointIntervalMs,
+  corruptCheckMs: 0,
   authTokenTtlSeconds: simpleTokenTtlSeconds,
   clientWatchWindow: watchWindow,
   clientTimeoutMs,
@@ -49,6 +50,7 @@ const values: Readonly<Record<KnobName, readonly number[]>> = {
   pairCacheBytesMax: [0, 1000], // pairs are read from it
   compactionBatchLimit: [5, 50], // a compaction takes many steps
   compactionPauseMs: [1, 50], // and much happens between them
+  corruptCheckMs: [2000, 5000], // a leader compares all members' data, and must raise no alarm
   // --- leases, users
   leaseRevokesPendingMax: [1, 3], // leases that end wait for each other
   leaseCheckpointBatchMax: [1, 3], // checkpoints need several entries
@@ -104,7 +106,7 @@ export function knobOf(given: Knobs, name: KnobName): number {
 /** Those that members are started with. */
 export function memberSettingsOf(given: Knobs): MemberSettings {
   const ofMembers = Object.entries(given).filter(
-    ([name]) => name in memberLimits || name === 'leaseCheckpointMs',
+    ([name]) => name in memberLimits || name === 'leaseCheckpointMs' || name === 'corruptCheckMs',
   );
   return Object.fromEntries(ofMembers);
 }

@@ -21,6 +21,7 @@ import { snapDirectory, walDirectory } from '../../core/server/boot.ts';
 import type { MemberConfig } from '../../core/server/config.ts';
 import { parseSnapName } from '../../core/storage/snap/snapshotter.ts';
 import { parseSegmentName } from '../../core/storage/wal/record.ts';
+import { isExpired } from '../../core/store/lease/lease.ts';
 import { argument, Kind } from '../trace/kinds.ts';
 import { defaultDiskLatency, faultSettings } from '../world/disk/faults.ts';
 import { defaultLinks } from '../world/network.ts';
@@ -289,6 +290,9 @@ const duties: readonly Duty[] = [
           `n${number} knows ${member?.commitIndex} entries to be committed, and its leader knows more`,
       ),
   },
+  // A revoke that was lost is proposed again after 3 s; a leader looks for what has run out every half second.
+  { withinMs: 10_000, owed: (trouble) => (trouble.hasQuorum ? unrevoked(trouble, 0) : []) },
+  { withinMs: 700, owed: (trouble) => unrevoked(trouble, trouble.calmFromNs) },
   {
     // Less than a lost read takes to be asked again.
     withinMs: 300,
@@ -310,6 +314,18 @@ const duties: readonly Duty[] = [
         .map(({ number }) => `c${number} waits on, though its time is up`),
   },
 ];
+
+/** The lease that a leader should revoke next, if it ran out after `fromNs`. Not while that would be dropped or refused. */
+function unrevoked({ leaders, well }: Trouble, fromNs: number): string[] {
+  return leaders.flatMap((leader) => {
+    const { number, member, clock } = leader;
+    const state = member?.transferee === 0 && well.includes(leader) ? member.state : null;
+    const [first] = state === null || state.alarms.has('CORRUPT') ? [] : state.lessor.list();
+    if (first === undefined || !isExpired(first, clock.nowNs()) || first.expiryMs * nsPerMs < fromNs)
+      return [];
+    return [`n${number} leads term ${member?.term}, and lease ${first.id} has run out`];
+  });
+}
 
 /**
  * Not what waits for other work (a compaction, a transfer of the lead, the revoke of a lease that has run out), or is dropped while that goes on
@@ -380,16 +396,29 @@ export class Duties {
     const trouble = new Trouble(this.cluster);
     trouble.calmFromNs = this.calm.look(this.cluster, trouble);
     if (nowNs >= this.chores.nextNs) this.chores.look(nowNs, trouble.well);
+    this.looksAtLeases(trouble.leaders, nowNs);
     const before = this.sinceNs;
     this.sinceNs = new Map();
     for (const { withinMs, owed } of duties) {
       for (const words of owed(trouble)) {
-        const since = before.get(words) ?? nowNs;
-        this.sinceNs.set(words, since);
+        const key = `${withinMs} ${words}`;
+        const since = before.get(key) ?? nowNs;
+        this.sinceNs.set(key, since);
         if (nowNs - since < withinMs * nsPerMs) continue;
-        this.sinceNs.set(words, Infinity);
+        this.sinceNs.set(key, Infinity);
         invariants.violate('duties', `for ${withinMs / 1000} s ${words}`, []);
       }
+    }
+  }
+
+  /** A lease that would end too soon is mostly renewed before anybody sees it. */
+  private looksAtLeases(leaders: readonly MemberProcess[], nowNs: number): void {
+    const { processes, world } = this.cluster;
+    if (!processes.every(({ clock }) => clock.isTrue)) return;
+    for (const { number, member } of leaders) {
+      const lessor = member?.state?.lessor;
+      if (lessor?.isPrimary === true)
+        world.invariants.conduct.onLeaseTimes(number, member?.term ?? 0, lessor.list(), nowNs);
     }
   }
 }
@@ -465,6 +494,7 @@ class Chores {
       // A disk that is fast again may still be at a sync of its slow days; one that did wrong may hold any files.
       if (member === null || disk.busyUntilNs > nowNs + lookEveryNs || disk.faultsHit > 0) continue;
       invariants.looked.housekeeping++;
+      if (member.state !== null) invariants.audit.look(member.state, config);
       const hasApplied = member.appliedIndex !== this.appliedIndexes[number];
       this.appliedIndexes[number] = member.appliedIndex;
       for (const { waitsMs, undone } of chores) {

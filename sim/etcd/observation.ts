@@ -2,8 +2,8 @@
  * What one member does, as seen from outside: the core tells of each step (`MemberObserver`), and after every input its state is compared with what
  * was seen before. Changes go into the trace, and everything to the invariants.
  *
- * Now and then, when a snapshot has just become durable or the member has stopped cleanly, a power loss is rehearsed: it starts on a copy of
- * its disk, and nobody notices.
+ * Now and then a power loss is rehearsed: the member starts on a copy of its disk, and nobody notices. That is when a snapshot has just become
+ * durable, the end of the log was replaced, the member has stopped cleanly, or it is in the midst of a snapshot or a defragmentation.
  */
 import { AssertionError } from '../../core/base/assert.ts';
 import { crc32c } from '../../core/base/bytes.ts';
@@ -12,9 +12,9 @@ import { nsPerMs } from '../../core/limits.ts';
 import { noFailpoint } from '../../core/ports.ts';
 import { type Entry, EntryType, SharedByEntry } from '../../core/raft/entry.ts';
 import type { Configuration } from '../../core/raft/membership.ts';
-import { isOfTheDisk } from '../../core/server/apply.ts';
+import { entryRequests, isOfTheDisk } from '../../core/server/apply.ts';
 import { bootMember } from '../../core/server/boot.ts';
-import type { MemberConfig } from '../../core/server/config.ts';
+import { type FailpointSite, failpointSites, type MemberConfig } from '../../core/server/config.ts';
 import type { Member } from '../../core/server/member.ts';
 import {
   emptyGauges,
@@ -26,7 +26,9 @@ import { type EtcdPorts, Tokens } from '../../core/server/ports.ts';
 import { ConsistentIndex } from '../../core/storage/backend/backend.ts';
 import { Kind, type RoleName, roleNames } from '../trace/kinds.ts';
 import type { VirtualDisk } from '../world/disk/disk.ts';
+import type { CrashMode } from '../world/disk/faults.ts';
 import { diskAfterCrash } from '../world/disk/image.ts';
+import type { RandomStream } from '../world/random.ts';
 import { type Start, unreadableIn } from './conduct.ts';
 import { inSnapshot } from './invariants.ts';
 import type { KnownMember } from './quorums.ts';
@@ -39,6 +41,10 @@ const entryHashes = new SharedByEntry(({ type, data }) => crc32c(type, data));
 
 /** Which of a run's moments of each kind. */
 const rehearsedMoments = [1, 2, 5, 12];
+
+const rareSites: ReadonlySet<FailpointSite> = new Set(
+  failpointSites.filter((site) => /Snap|defrag|Release/.test(site)),
+);
 
 /** What a clock that was wrong for a while may have lost. */
 const clockSlackMs = 10_000;
@@ -104,6 +110,13 @@ export class Observation implements MemberObserver {
   private logFilesAtApply: number;
   /** What became of a snapshot in the input that is handled now. */
   private snapshotMoment: 'has saved a snapshot' | 'has installed a snapshot' | null = null;
+  /** Its state was read from a backend in the input that is handled now. */
+  private isRestored = false;
+  /** Entries of its log were replaced in the input that is handled now. */
+  private hasReplacedTail = false;
+  /** It has appended in that input. */
+  private hasAppended = false;
+  private lastSite: FailpointSite | null = null;
   private knowsCompactions = false;
   private compactRevision = -1;
   private alarms = 0;
@@ -131,6 +144,7 @@ export class Observation implements MemberObserver {
     const first = entries[0];
     if (first === undefined) return;
     let hasChange = false;
+    this.hasAppended = true;
     while ((this.changes.at(-1) ?? 0) >= first.index) this.changes.pop();
     let before = previousTerm;
     let bytes = 0;
@@ -146,8 +160,10 @@ export class Observation implements MemberObserver {
     world.invariants.logs.onAppended(process.number);
     // At its first start a member adds the first ones itself.
     if (hasChange && first.index > world.options.members) world.onMoment('change', process.number);
-    if (first.index <= this.appendedIndex)
+    if (first.index <= this.appendedIndex) {
       world.facts.truncatedEntries += this.appendedIndex - first.index + 1;
+      this.hasReplacedTail = true;
+    }
     this.appendedIndex = first.index + entries.length - 1;
     world.trace.add(kindAppend, process.number, process.cause, first.index, entries.length, before, bytes);
   }
@@ -193,6 +209,13 @@ export class Observation implements MemberObserver {
         world.invariants.logs.holds(process.number, entry.index, entry.term),
       );
     this.relies('applies an entry');
+    // Ids are made of its clock's time.
+    const read =
+      entry.index === this.acknowledgedIndex && entry.type === EntryType.normal && process.clock.isTrue
+        ? entryRequests.of(entry)
+        : null;
+    if (read?.kind === 'v3')
+      world.invariants.conduct.onProposalDone(process.number, read.header.ID, entry.index);
     this.logFilesAtApply = process.syncsDone.newLogFiles;
     process.appliedRevision = revision;
     if (entry.type !== EntryType.normal) world.invariants.conduct.changes.add(entry.index);
@@ -222,11 +245,13 @@ export class Observation implements MemberObserver {
     world.facts.snapshotsInstalled++;
     this.snapshotIndex = index;
     this.snapshotMoment = 'has installed a snapshot';
-    this.appendedIndex = index;
-    this.changes = [];
+    this.isRestored = true;
+    // Entries that came with it are appended first.
+    if (!this.hasAppended) this.appendedIndex = index;
+    this.changes = this.changes.filter((each) => each > index && each <= this.appendedIndex);
     process.appliedRevision = revision;
     world.invariants.onInstalled(process.number, index, digest);
-    world.invariants.logs.onInstalled(process.number, index);
+    world.invariants.logs.onInstalled(process.number, index, this.appendedIndex);
     // The backend that came with it holds this much.
     world.invariants.upkeep.onRestored(process.number, index);
     this.knowsCompactions = false;
@@ -252,13 +277,10 @@ export class Observation implements MemberObserver {
     this.appendedIndex = firstIndex + entries.length - 1;
     this.snapshotIndex = facts.snapshotIndex;
     this.hasFoundLog = this.appendedIndex > 0;
+    this.isRestored = true;
     this.changes = entries.filter(({ type }) => type !== EntryType.normal).map(({ index }) => index);
     const { number, member } = process;
-    let before = facts.snapshotTerm;
-    for (const entry of entries) {
-      world.invariants.matchLogs(number, entry.index, entry.term, before, entryHashes.of(entry));
-      before = entry.term;
-    }
+    this.found(facts.snapshotTerm, entries);
     world.invariants.onRecoveredState(
       number,
       facts.consistentIndex,
@@ -284,6 +306,21 @@ export class Observation implements MemberObserver {
     trace.argument(facts.cutBytes);
     trace.argument(facts.snapshotIndex);
     world.onMoment('start', process.number);
+  }
+
+  /** A start has read these entries, behind one of that term. */
+  private found(snapshotTerm: number, entries: readonly Entry[]): void {
+    let before = snapshotTerm;
+    for (const entry of entries) {
+      this.world.invariants.matchLogs(
+        this.process.number,
+        entry.index,
+        entry.term,
+        before,
+        entryHashes.of(entry),
+      );
+      before = entry.term;
+    }
   }
 
   onFailed(reason: string): void {
@@ -342,28 +379,62 @@ export class Observation implements MemberObserver {
     }
     if (this.snapshotMoment === 'has saved a snapshot') this.looksAtLog(member);
     if (this.snapshotMoment !== null) this.rehearse(member, this.snapshotMoment);
+    if (this.hasReplacedTail) this.rehearse(member, 'has replaced the end of its log');
+    if (this.isRestored && member.state !== null && process.disk.faultsHit === 0)
+      world.invariants.audit.look(member.state, process.config);
+    this.hasReplacedTail = this.hasAppended = this.isRestored = false;
     if (this.acknowledgedIndex === 0) return;
     this.quorum(before, this.acknowledgedIndex, this.acknowledgedTerm);
     this.acknowledgedIndex = 0;
   }
 
   /** A start reads all files, so it is rehearsed at ever fewer moments of a kind: the rarer a kind, the more of it is seen. */
-  private rehearse({ appliedIndex, failed, stopped, state }: Member, did: string): void {
-    const { world, process, snapshotIndex } = this;
-    const isInNewFile = process.syncsDone.newLogFiles > this.logFilesAtApply;
+  private rehearse(member: Member, did: string): void {
+    const isInNewFile = this.process.syncsDone.newLogFiles > this.logFilesAtApply;
     const kind = `${did}${isInNewFile ? ' with a new log file' : ''}`;
+    const count = this.counted(kind);
     this.snapshotMoment = null;
-    if (failed || state === null || process.disk.faultsHit > 0) return;
-    const count = (world.durableMoments.get(kind) ?? 0) + 1;
-    world.durableMoments.set(kind, count);
     if (!rehearsedMoments.includes(count)) return;
-    const random = world.random.fork(`rehearsal/${kind}/${count}`);
-    const disk = diskAfterCrash(process.disk, count % 2 === 1 ? 'drop' : 'tear', random);
+    // What has just been written is only in the page cache.
+    const mode = this.hasReplacedTail ? 'keep' : count % 2 === 1 ? 'drop' : 'tear';
+    this.losePower(member, did, mode, this.world.random.fork(`rehearsal/${kind}/${count}`));
+  }
+
+  /** It passes a failpoint. The steps of rare work are rehearsed, too: each from one place to the next, at most once in a run. */
+  passes(site: FailpointSite): void {
+    const { lastSite } = this;
+    this.lastSite = rareSites.has(site) ? site : null;
+    if (lastSite === null && this.lastSite === null) return;
+    const { member } = this.process;
+    const step = `${lastSite} ${site}`;
+    if (member === null || this.counted(step) !== 1) return;
+    const random = this.world.random.fork(`rehearsal/${step}`);
+    if (random.chance(1, 4))
+      this.losePower(member, `is at ${site}`, random.pick(['keep', 'drop', 'tear']), random);
+  }
+
+  private counted(kind: string): number {
+    const { durableMoments } = this.world;
+    const count = (durableMoments.get(kind) ?? 0) + 1;
+    durableMoments.set(kind, count);
+    return count;
+  }
+
+  private losePower(
+    { appliedIndex, failed, stopped, state }: Member,
+    did: string,
+    mode: CrashMode,
+    random: RandomStream,
+  ): void {
+    const { world, process, snapshotIndex } = this;
+    if (failed || state === null || process.disk.faultsHit > 0) return;
+    const disk = diskAfterCrash(process.disk, mode, random);
     const config = { ...process.config, bugs: process.startedWith };
     const found = startOn({ disk, random, log: { enabled: () => false, line() {} } }, config);
     const consistentIndex = stopped ? state.consistentIndex.position.index : snapshotIndex;
     const owed = { snapshotIndex, lastIndex: appliedIndex, consistentIndex };
     world.invariants.conduct.onRehearsed(process.number, did, owed, found);
+    if (typeof found !== 'string') this.found(found.snapshotTerm, found.entries);
   }
 
   /** What counts as committed now: the configuration may have changed in the same input. */
@@ -439,8 +510,10 @@ export class Observation implements MemberObserver {
   }
 }
 
+type Found = Start & Pick<RecoveryFacts, 'snapshotTerm' | 'entries'>;
+
 /** What a member finds that starts on this disk, or why it can't. */
-function startOn(ports: Pick<EtcdPorts, 'disk' | 'random' | 'log'>, config: MemberConfig): Start | string {
+function startOn(ports: Pick<EtcdPorts, 'disk' | 'random' | 'log'>, config: MemberConfig): Found | string {
   const plain = { ...config, failpoint: noFailpoint, forceNewCluster: false };
   try {
     const backend = new ConsistentIndex();
@@ -448,6 +521,8 @@ function startOn(ports: Pick<EtcdPorts, 'disk' | 'random' | 'log'>, config: Memb
     const snapshotIndex = snapshot?.metadata.index ?? 0;
     return {
       snapshotIndex,
+      snapshotTerm: snapshot?.metadata.term ?? 0,
+      entries,
       lastIndex: snapshotIndex + entries.length,
       consistentIndex: backend.position.index,
     };

@@ -9,7 +9,7 @@
  * The machine outlives its processes: the disk keeps what it was given, and the clock goes on, right or wrong.
  */
 import { errors } from '../../core/api/errors.ts';
-import type { ClientResponse } from '../../core/api/rpcs.ts';
+import type { ClientRequest, ClientResponse } from '../../core/api/rpcs.ts';
 import type { WatchResponse } from '../../core/api/watch.ts';
 import { AssertionError } from '../../core/base/assert.ts';
 import { type ByteString, crc32c, fromText, toBytes } from '../../core/base/bytes.ts';
@@ -49,6 +49,13 @@ export interface Faces {
   end(): void;
 }
 
+interface OpenRequest {
+  readonly envelope: RequestEnvelope;
+  readonly cameNs: number;
+  /** What anybody knew to be committed when it came. */
+  readonly committedIndex: number;
+}
+
 /** The machine and the process of one member: what survives a crash (the disk) and what does not (the member object). */
 export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, Random {
   member: Member | null = null;
@@ -72,10 +79,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   private readonly electionRandom: RandomStream;
   private observation: Observation;
   /** What it was asked and has not answered, oldest first. */
-  readonly openRequests = new Map<
-    RequestId,
-    { readonly envelope: RequestEnvelope; readonly cameNs: number }
-  >();
+  readonly openRequests = new Map<RequestId, OpenRequest>();
   /** With their number among all of the run. */
   private readonly openV2Calls = new Map<RequestId, { readonly call: number; readonly bytes: number }>();
   /** Watch streams on which it has said something since they last asked for progress. */
@@ -93,7 +97,13 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.syncsDone = syncsDone;
     this.world = world;
     this.transport = transport;
-    this.config = { ...config, failpoint: (site) => this.failpoints.pass(site) };
+    this.config = {
+      ...config,
+      failpoint: (site) => {
+        this.observation.passes(site);
+        this.failpoints.pass(site);
+      },
+    };
     this.bugs = config.bugs;
     this.startedWith = config.bugs;
     this.electionRandom = world.random.fork(`election/n${this.number}`);
@@ -304,6 +314,9 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     const asksProgress = frame.kind === 'request' && frame.request.kind === 'progress';
     const isServed = (asksProgress || frame.kind === 'closed') && this.answeredStreams.delete(stream);
     this.handle(Input.stream, -1, stream, frame);
+    if (frame.kind === 'closed') this.world.invariants.conduct.onStreamClosed(stream);
+    if (frame.kind === 'request' && (this.member?.state?.watches.unsyncedCount ?? 0) > 0)
+      this.world.onMoment('watchFromPast', this.number);
     const at = asksProgress && isServed && this.serves ? this.answering() : null;
     if (at !== null) this.world.invariants.answers.onProgressAsked(at, this.answeredStreams.has(stream));
   }
@@ -314,7 +327,12 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   request(envelope: RequestEnvelope, cause: number): void {
     const id = requestId(this.nextRequest++);
-    this.openRequests.set(id, { envelope, cameNs: this.world.scheduler.nowNs });
+    const { scheduler, invariants } = this.world;
+    this.openRequests.set(id, {
+      envelope,
+      cameNs: scheduler.nowNs,
+      committedIndex: invariants.committedIndex,
+    });
     this.handle(Input.request, cause, id, envelope);
   }
 
@@ -377,6 +395,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   sendWatch(stream: number, response: WatchResponse): void {
     this.answeredStreams.add(stream);
+    this.world.invariants.conduct.onWatchAnswer(this.number, stream, response);
+    if (response.fragment) this.world.onMoment('fragment', this.number);
     this.faces?.answers.sendWatch(stream, response);
     this.transport.watches.toClient(stream, { kind: 'response', response });
   }
@@ -461,14 +481,29 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       invariants.conduct.onRenewedAtOnce(this.number, term, configuration);
   }
 
+  /** What the invariants must know of an answer. */
+  private succeeds({ envelope, cameNs, committedIndex }: OpenRequest, response: ClientResponse): void {
+    const { conduct } = this.world.invariants;
+    const { appliedIndex, term } = this.requireMember();
+    if (isLinearizable(envelope.request)) conduct.onRead(this.number, appliedIndex, committedIndex);
+    if (response.kind === 'lease_keep_alive')
+      conduct.onLeasePromised(term, response.lease_keep_alive, cameNs);
+    if (response.kind !== 'lease_grant') return;
+    conduct.onLeasePromised(term, response.lease_grant, cameNs);
+    this.world.onMoment('lease', this.number);
+  }
+
   respond(request: RequestId, response: ClientResponse): void {
     if (response.kind === 'lease_keep_alive' && response.lease_keep_alive.TTL > 0) this.renewed();
-    const envelope = this.openRequests.get(request)?.envelope;
-    if (envelope === undefined) return this.faces?.answers.respond(request, response);
+    const open = this.openRequests.get(request);
+    if (open === undefined) return this.faces?.answers.respond(request, response);
+    const { envelope } = open;
     this.openRequests.delete(request);
+    if (response.kind !== 'error') this.succeeds(open, response);
     const at = this.answering();
     if (at !== null) this.world.invariants.answers.onAnswer(at, envelope.request, response);
     if (envelope.client === adminEndpoint) {
+      if (envelope.call === 0) return;
       const text = this.world.admin.answered(envelope.call, response);
       this.world.say('note', `n${this.number} answers: ${text}`, this.cause);
       return;
@@ -492,6 +527,12 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     const { trace } = this.world;
     trace.add(Kind.log, this.number, this.cause, logLevelNames.indexOf(level), trace.string(text));
   }
+}
+
+/** A range that does not say otherwise, or a txn with one. */
+function isLinearizable(request: ClientRequest): boolean {
+  if (request.kind === 'txn') return [...request.txn.success, ...request.txn.failure].some(isLinearizable);
+  return request.kind === 'range' && request.range.serializable !== true;
 }
 
 /** What a member can be given. Numbers, not closures: this is the hot path. */

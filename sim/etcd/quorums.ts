@@ -118,13 +118,13 @@ export class DurableLogs {
     log.hasNews = false;
   }
 
-  /** A durable snapshot took the log's place. */
-  onInstalled(member: number, index: number): void {
+  /** A durable snapshot took the log's place. Entries up to `lastIndex` came with it, and were synced with its record. */
+  onInstalled(member: number, index: number, lastIndex = index): void {
     const log = this.log(member);
     log.snapshotIndex = index;
-    log.appended = Math.max(log.appended, index);
-    log.written = Math.max(log.written, index);
-    log.durable = Math.max(log.durable, index);
+    log.appended = Math.max(log.appended, lastIndex);
+    log.written = Math.max(log.written, lastIndex);
+    log.durable = Math.max(log.durable, lastIndex);
   }
 
   /**

@@ -27,13 +27,13 @@ import { withPrefix } from './client_actor.ts';
 import { Cluster, type SeenViolation } from './cluster.ts';
 import { type Finale, finale } from './finale.ts';
 import { judgeHistory } from './history_verdict.ts';
-import { clientPrefix, type ImportedDirectory, recordOf } from './imported.ts';
 import { invariantGuarantees, type InvariantName, latentInvariants, reasonInvariants } from './invariants.ts';
 import { checkKnobs, drawKnobs } from './knobs.ts';
 import { violationGraceMs } from './limits.ts';
 import { Duties } from './liveness.ts';
 import type { Scenario } from './scenario.ts';
 import { Strikes } from './strikes.ts';
+import { clientPrefix, type ImportedDirectory, recordOf } from './world.ts';
 
 /** A run of a cluster. */
 export interface RunRequest extends AnyRequest {

@@ -31,6 +31,12 @@ export type Moment =
   | 'snapshotSent'
   | 'snapshotInstalled'
   | 'alarm'
+  /** It has told a client of its new lease. */
+  | 'lease'
+  /** It has sent a watcher a part of an answer. */
+  | 'fragment'
+  /** It has taken a watch that has to catch up. */
+  | 'watchFromPast'
   /** It ended at a failpoint. */
   | 'failpoint';
 
@@ -58,10 +64,18 @@ const ambushes: readonly Ambush[] = [
   { moment: 'snapshotSaved', strike: powerLosses, percent: 10, skipMax: 5, withinMs: 10 },
   { moment: 'snapshotSaved', strike: oneLagsBehind, percent: 15, skipMax: 3, withinMs: 1000 },
   { moment: 'snapshotSent', strike: powerLosses, percent: 20, skipMax: 2, withinMs: 10 },
+  { moment: 'snapshotSent', strike: shortBreak, percent: 30, skipMax: 1, withinMs: 0 },
   { moment: 'snapshotInstalled', strike: powerLosses, percent: 20, skipMax: 2, withinMs: 10 },
   { moment: 'alarm', strike: powerLosses, percent: 30, skipMax: 3, withinMs: 10 },
   { moment: 'lead', strike: standstill, percent: 10, skipMax: 3, withinMs: 3000 },
   { moment: 'lead', strike: oldMessages, percent: 20, skipMax: 3, withinMs: 3000 },
+  { moment: 'lead', strike: longTail, percent: 25, skipMax: 1, withinMs: 3000 },
+  { moment: 'lease', strike: failedTransfers, percent: 25, skipMax: 5, withinMs: 2000 },
+  { moment: 'alarm', strike: missesMuch, percent: 70, skipMax: 2, withinMs: 10 },
+  { moment: 'change', strike: missesMuch, percent: 25, skipMax: 9, withinMs: 100 },
+  { moment: 'snapshotSaved', strike: missesMuch, percent: 20, skipMax: 5, withinMs: 1000 },
+  { moment: 'fragment', strike: brokenStreams, percent: 60, skipMax: 20, withinMs: 0.2 },
+  { moment: 'watchFromPast', strike: brokenStreams, percent: 30, skipMax: 20, withinMs: 5 },
 ];
 
 /** Failpoints are armed in so many runs of a hundred; of one member, so many of them at most. */
@@ -188,4 +202,55 @@ function* oldMessages(story: Story, member: number): Script {
     for (const type of ['MsgApp', 'MsgAppResp', 'MsgHeartbeatResp'] as const)
       story.repeat(story.members, story.members, type, story.random.between(1, 8));
   }
+}
+
+/** A leader is cut off with a log that is longer than the others' will be when it is back: no index tells any more whose entry it is. */
+function* longTail(story: Story, member: number): Script {
+  if (story.leader() !== member) return;
+  story.isolate(member);
+  const count = story.random.pick([10, 100, 400, 400]);
+  story.flood(member, count);
+  const next = yield* story.untilLeader(4000, member);
+  if (next !== 0) story.flood(next, count / 2);
+  yield* story.sleepBetween(0, 1000);
+  mend(story, member);
+  if (story.random.chance(1, 2)) return;
+  yield* story.sleepBetween(1, 300);
+  yield* powerLosses(story, member);
+}
+
+/** The leader hands over to somebody who hears nothing, and leads on. Meanwhile it drops all that is proposed, also by itself. */
+function* failedTransfers(story: Story): Script {
+  const [leader, [heir]] = [story.leader(), story.some(1, story.followers())];
+  if (heir === undefined || leader === 0) return;
+  story.isolate(heir);
+  for (let left = story.random.between(1, 3); left > 0; left--) {
+    story.ask('moveLeader', heir, leader);
+    yield* story.sleepBetween(1000, 1100);
+  }
+  mend(story, heir);
+}
+
+/** It runs on, and misses so much that a snapshot takes the place of all that it has in memory. */
+function* missesMuch(story: Story, member: number): Script {
+  story.isolate(member);
+  yield* story.sleepBetween(500, 3000);
+  const leader = yield* story.untilLeader(4000, member);
+  if (leader !== 0) story.flood(leader, 250);
+  yield* story.sleepBetween(200, 500);
+  mend(story, member);
+}
+
+/** Its watchers go on elsewhere, from the midst of what they were being told. */
+function* brokenStreams(story: Story, member: number): Script {
+  if (!story.isUp(member)) return;
+  story.crash(member, 'keep', true);
+  yield* comeBack(story, member);
+}
+
+/** What it has just sent is lost, and it is back before anybody misses it. */
+function* shortBreak(story: Story, member: number): Script {
+  story.isolate(member);
+  yield* story.sleepBetween(5, 100);
+  mend(story, member);
 }

@@ -3,12 +3,14 @@
  * numbered: members from 1, then machines that may join, then the clients. `Ev` is the list of all that can happen next.
  */
 import type { ClientResponse } from '../../core/api/rpcs.ts';
+import { crc32c, fromText, toBytes } from '../../core/base/bytes.ts';
 import type { BugSwitches } from '../../core/bugs.ts';
 import { AnyWorld, ownEvents, WorldEvent } from '../run/world.ts';
-import type { Knobs } from '../trace/run_info.ts';
+import type { ImportedRecord, Knobs } from '../trace/run_info.ts';
+import { hex32 } from '../trace/trace.ts';
+import type { DiskImage } from '../world/disk/image.ts';
 import type { DropReason, LinkParameters } from '../world/network.ts';
 import { type KnobName, knobOf } from './knobs.ts';
-import type { ImportedDirectory } from './imported.ts';
 import { Invariants } from './invariants.ts';
 import type { MemberSettings, RunFacts } from './scenario.ts';
 import type { Moment } from './strikes.ts';
@@ -245,4 +247,40 @@ export class AdminAnswers {
   answer(call: number): string | null {
     return this.answers.get(call) ?? null;
   }
+}
+
+// --- directories of members that lived elsewhere, on which a run goes on
+
+/** A member's directory of another program, to be put on a disk before the member starts. */
+export interface ImportedDirectory extends DiskImage {
+  /** The ids that its log names, all 64 bits. */
+  readonly node: bigint;
+  readonly cluster: bigint;
+}
+
+/** Everything that a run on the directory depends on, in one row: its ids, and a sum over all names and bytes. */
+export function recordOf({ node, cluster, directories, files }: ImportedDirectory): ImportedRecord {
+  let crc = 0;
+  let bytes = 0;
+  for (const path of directories) crc = crc32c(crc, toBytes(fromText(`${path}/\n`)));
+  for (const file of files) {
+    crc = crc32c(crc, toBytes(fromText(`${file.path} ${file.bytes.length}\n`)));
+    crc = crc32c(crc, file.bytes);
+    bytes += file.bytes.length;
+  }
+  return {
+    member: node.toString(16),
+    cluster: cluster.toString(16),
+    files: files.length,
+    bytes,
+    crc32c: hex32(crc),
+  };
+}
+
+/**
+ * What the clients' keys begin with in a run on these directories. What the keys of another's hold is not in the clients' history, so
+ * they keep to keys that nobody can have written before: a directory that holds them has another sum.
+ */
+export function clientPrefix(records: readonly ImportedRecord[]): string {
+  return `detcd/${records.map((record) => record.crc32c).join('-')}/`;
 }

@@ -236,6 +236,8 @@ export interface FaultWorld {
   hasFailpoint(site: string): boolean;
   /** A member is asked to change the cluster. */
   changeCluster(via: number, request: ClusterRequest, member: number, cause: number): void;
+  /** It is asked so many things that go through the log. */
+  flood(member: number, count: number, cause: number): void;
 
   say(kind: 'note', text: string): void;
   reached(goal: string): void;

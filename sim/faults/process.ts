@@ -261,6 +261,28 @@ const admin = fault('admin', {
   },
 });
 
+const floodMax = 1000;
+
+const flood = fault('flood', { member: aMember, count: integer(1, floodMax) })({
+  needsEtcd: true,
+  does: 'a member is asked so many things at once that go through the log and change nothing: a leader that is cut off gets a long tail that nobody else has',
+  permits: (world, action) => world.machine(action.member).serves,
+  act: (world, action, cause) => world.flood(action.member, action.count, cause),
+  sentence: (action, nameOf) => `flood ${nameOf(action.member)} with ${action.count} proposals`,
+  flag: ([{ member, count }]) => ({
+    long: `flood n${member} with ${count} proposals`,
+    short: `flood n${member}`,
+  }),
+  milder: (action) => (action.count > 1 ? [{ ...action, count: Math.floor(action.count / 2) }] : []),
+  line: ({ member, count }) => `flood(${member}, ${count})`,
+  verbs: {
+    /** The member is asked for so many entries that change nothing. False if it can't be asked now. */
+    flood(this: Nemesis, member: number, count: number): boolean {
+      return this.intervene({ kind: 'flood', member, count });
+    },
+  },
+});
+
 const bug: Field<string> = {
   expects: (value, run) => (typeof value === 'string' && run.isBug(value) ? null : 'the id of a planted bug'),
 };
@@ -299,4 +321,4 @@ const switchBug = fault('switchBug', { member: aMember, bug, on: boolean })({
 /** In the order in which lists of all kinds name them. */
 export const lifeFaults = [crash, restart, pause, resume] as const;
 export const endFaults = [stop, kill] as const;
-export const programFaults = [failpoint, disarm, admin, switchBug] as const;
+export const programFaults = [failpoint, disarm, admin, flood, switchBug] as const;

@@ -144,6 +144,7 @@ export abstract class AnyInterventions implements FaultWorld {
   }
 
   abstract hasFailpoint(site: string): boolean;
+  abstract flood(member: number, count: number, cause: number): void;
   abstract changeCluster(via: number, request: ClusterRequest, member: number, cause: number): void;
 
   say(kind: 'note', text: string): void {

@@ -517,6 +517,10 @@ export class SystemInterventions extends AnyInterventions {
   changeCluster(): void {
     // Nobody here can be asked: `serves` is false.
   }
+
+  flood(): void {
+    // The same.
+  }
 }
 
 /** What etcd's clients can be told beside their script, an own one can not; but its process can go and come back. */

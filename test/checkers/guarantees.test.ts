@@ -7,6 +7,7 @@ const mutants: Readonly<Record<string, string>> = {
   invariantGuarantees: 'checkers/invariant_mutants',
   conductGuarantees: 'checkers/invariant_mutants',
   answerGuarantees: 'checkers/invariant_mutants',
+  auditGuarantees: 'checkers/invariant_mutants',
   quorumGuarantees: 'checkers/invariant_mutants',
   standingGuarantees: 'checkers/invariant_mutants',
   upkeepGuarantees: 'checkers/invariant_mutants',

@@ -1,5 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import type { WatchResponse } from '../../core/api/watch.ts';
 import { fromText } from '../../core/base/bytes.ts';
 import { inflightMessagesMax, nsPerSecond } from '../../core/limits.ts';
 import { type InvariantName, Invariants } from '../../sim/etcd/invariants.ts';
@@ -95,7 +96,10 @@ function story(seed: number): Seen[] {
 }
 
 /** A term of office, in which everybody does what he should, or one thing too early. */
-function conduct({ conduct: told, answers }: Invariants, { member, term, wrong }: Of<'conduct'>): void {
+function conduct(
+  { conduct: told, answers, audit }: Invariants,
+  { member, term, wrong }: Of<'conduct'>,
+): void {
   const asked = fromText('a read');
   const nowNs = term * 100 * nsPerSecond;
   const follower = other(member);
@@ -105,8 +109,31 @@ function conduct({ conduct: told, answers }: Invariants, { member, term, wrong }
   told.onRenewal(other(member), wrong === 'leadersRenew' ? term - 1 : term, nowNs + 5 * nsPerSecond);
   told.onHeartbeat(member, term, fromText('1'));
   told.onReadAsked(member, term, follower, asked, voters);
-  told.onHeartbeatAnswer(member, term, follower, fromText(wrong === 'confirmedReads' ? '1' : '2'), voters);
+  told.onHeartbeatAnswer(
+    member,
+    term,
+    follower,
+    fromText(wrong === 'confirmedReads' && term % 2 === 0 ? '1' : '2'),
+    voters,
+  );
+  told.onRead(member, wrong === 'confirmedReads' && term % 2 === 1 ? 6 : 7, 7);
   told.onReadConfirmed(member, term, follower, asked, voters);
+  told.onProposalDone(member, 2 * term, 7);
+  told.onProposalDone(member, wrong === 'uniqueProposals' ? 2 * term : 2 * term + 1, 8);
+  told.onLeasePromised(term, { ID: 1n, TTL: 5 }, nowNs);
+  const lease = { id: 1n, ttl: 5, remainingTtl: 0, expiryMs: term * 100_000 + 5000 };
+  const off = [{ remainingTtl: 4 }, { expiryMs: lease.expiryMs - 1 }, { expiryMs: lease.expiryMs + 4000 }][
+    term % 3
+  ];
+  told.onLeaseTimes(member, term, [wrong === 'leaseTimes' ? { ...lease, ...off } : lease], nowNs);
+  const heard = { watch_id: 1, events: [{}] } as unknown as WatchResponse;
+  told.onWatchAnswer(member, term, {
+    ...heard,
+    events: [],
+    canceled: wrong === 'endedWatches' && term % 2 === 0,
+  });
+  if (wrong === 'endedWatches' && term % 2 === 1) told.onStreamClosed(term);
+  told.onWatchAnswer(member, term, heard);
   told.onClaim(4, 1n, nowNs, wrong === 'claimedLeases' ? nowNs - 1 : nowNs);
   told.onShown(member, term, 7);
   told.onFollowerCommit(member, wrong === 'shownEntries' && term % 2 === 0 ? 8 : 7, 7);
@@ -124,6 +151,9 @@ function conduct({ conduct: told, answers }: Invariants, { member, term, wrong }
   told.onResumed(4, 1, wrong === 'resumedWatches' ? 6 : 7, 7);
   answers.onRefusal(member, 'put', 'corrupt cluster', wrong !== 'neededRefusals');
   answers.onTold(member, 'leases', wrong === 'ownState' ? '7' : '7, 9', '7, 9');
+  const held = wrong === 'audited' ? [] : ['lease 7'];
+  audit.onInventory(follower, term, ['lease 7'], ['lease 7']);
+  audit.onInventory(member, term, held, term % 2 === 0 ? held : ['lease 7']);
 }
 
 function tell(checks: Invariants, each: Seen, syncs: number): void {
@@ -252,6 +282,10 @@ const mutants: Readonly<
   resumedWatches: one('conduct', (each) => [{ ...each, wrong: 'resumedWatches' }]),
   neededRefusals: one('conduct', (each) => [{ ...each, wrong: 'neededRefusals' }]),
   ownState: one('conduct', (each) => [{ ...each, wrong: 'ownState' }]),
+  uniqueProposals: one('conduct', (each) => [{ ...each, wrong: 'uniqueProposals' }]),
+  leaseTimes: one('conduct', (each) => [{ ...each, wrong: 'leaseTimes' }]),
+  endedWatches: one('conduct', (each) => [{ ...each, wrong: 'endedWatches' }]),
+  audited: one('conduct', (each) => [{ ...each, wrong: 'audited' }]),
   noPanic: one('works', (each) => [each, { kind: 'panics', member: each.member }]),
 };
 

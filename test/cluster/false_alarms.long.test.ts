@@ -13,7 +13,7 @@ const runs = readFileSync(new URL('testdata/false_alarms.jsonl', import.meta.url
   .split('\n')
   .map((line) => JSON.parse(line) as Omit<RunRequest, 'scenario'> & { name: string; why: string });
 
-it.each(runs)('$name $seed was red without a mistake: $why', ({ name, why: _, ...request }) => {
+it.each(runs)('$name $seed was red without a mistake: $why', ({ name, ...request }) => {
   const { verdict } = runScenario({ ...request, scenario: findScenario(name) as Scenario }).info;
   expect([verdict.violations, verdict.passed]).toEqual([[], true]);
 });

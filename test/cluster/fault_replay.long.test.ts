@@ -80,6 +80,7 @@ function* badUsers(story: Story): Script {
   const leader = story.leader();
   const [one = 0, two = 0] = story.others(leader);
   story.sendHostile(1, 20);
+  story.flood(leader, 20);
   story.deafClient(1);
   story.forge(leader, one, 'MsgApp', { last: 2, reaches: two });
   story.forge(one, leader, 'MsgAppResp', { percent: 50 });

@@ -7,7 +7,7 @@ import { keyRange, type KeyValue } from '../../core/store/mvcc/revision.ts';
 import type { MvccStore } from '../../core/store/mvcc/store.ts';
 import { examine, readDirectory } from '../../scenarios/cli/import_directory.ts';
 import type { Cluster } from '../../sim/etcd/cluster.ts';
-import type { ImportedDirectory } from '../../sim/etcd/imported.ts';
+import type { ImportedDirectory } from '../../sim/etcd/world.ts';
 import type { DiskImage } from '../../sim/world/disk/image.ts';
 import type { EtcdProcess } from '../etcd_process.ts';
 

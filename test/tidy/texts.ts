@@ -64,7 +64,7 @@ const isProse = ({ text }: Literal): boolean =>
 
 /** Where the sentences of violations and the words of faults are made. */
 const judging =
-  /^scenarios\/workloads\/|^sim\/(?:checkers\/(?!history\/)|(?:etcd\/(?:answers|observation|invariants|cluster|conduct|liveness|quorums|finale|history_verdict|run)|system\/(?:run|world)|programs\/run|faults\/(?:clock|process|disk|network|client))\.ts)/;
+  /^scenarios\/workloads\/|^sim\/(?:checkers\/(?!history\/)|(?:etcd\/(?:answers|audit|observation|invariants|cluster|conduct|liveness|quorums|finale|history_verdict|run)|system\/(?:run|world)|programs\/run|faults\/(?:clock|process|disk|network|client))\.ts)/;
 
 /** A worker has no catalogue, so what it throws at a link or a file that it can't use is matched like a violation. */
 const refusing =

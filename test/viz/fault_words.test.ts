@@ -47,6 +47,7 @@ const told: readonly (readonly [InterventionAction, string, string, boolean])[] 
   [{ kind: 'clockThaw', member: 2 }, 'clock of n2 goes on', 'thaw clock n2', true],
   [{ kind: 'slowClient', client: 3, takeEveryMs: 50 }, 'c3 does not read its watches', 'slow c3', false],
   [{ kind: 'slowClient', client: 3, takeEveryMs: 0 }, 'c3 reads its watches again', 'c3 reads', true],
+  [{ kind: 'flood', member: 2, count: 40 }, 'flood n2 with 40 proposals', 'flood n2', false],
   [{ kind: 'hostile', client: 3, first: 7, count: 3 }, 'c3: hostile requests 7 to 9', 'hostile c3', false],
   [{ kind: 'deafClient', client: 3, deaf: true }, 'c3 reads no answer', 'deaf c3', false],
   [{ kind: 'deafClient', client: 3, deaf: false }, 'c3 reads answers again', 'c3 reads', true],

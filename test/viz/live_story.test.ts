@@ -104,6 +104,7 @@ describe('the lines of a story', () => {
       `story.call(2, { kind: 'grant', lease: 7, ttlSeconds: 5, keep: true });`,
       { atNs: 1, kind: 'call', client: 2, request: { kind: 'grant', lease: 7, ttlSeconds: 5, keep: true } },
     ],
+    [`story.flood(2, 40);`, { atNs: 1, kind: 'flood', member: 2, count: 40 }],
     [`story.sendHostile(2, 3, { first: 7 });`, { atNs: 1, kind: 'hostile', client: 2, first: 7, count: 3 }],
     [
       `story.forge(1, 2, 'MsgApp', { last: 1, reaches: 3, percent: 100 });`,

@@ -168,6 +168,11 @@ export class AuthStore {
     return this.state.revision;
   }
 
+  /** All that is stored, as it is in memory. Nobody may change it. */
+  get records(): AuthState {
+    return this.state;
+  }
+
   status(): AuthStatus {
     return { enabled: this.state.enabled, authRevision: this.state.revision };
   }

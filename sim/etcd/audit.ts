@@ -1,0 +1,171 @@
+/**
+ * Audits. Beside its keys a member holds leases, users, roles and alarms, each twice: in memory, which answers, and in the backend, which is all
+ * that a start or a snapshot's receiver has. Where the two part, clients notice only after the right crash and the right question:
+ *
+ *     entry 40 revokes lease 7      n2's memory: no lease      n2's backend: lease 7      broken, long before n2 starts again and has it back
+ *     n3 installs entry 90          n3's memory: NOSPACE       n1 at entry 90: no alarm   broken, before n3 refuses what n1 applies
+ *
+ * So both are read and compared, and with what others held at the same entry: every second, at each start and after each snapshot. What takes
+ * reading all keys or pages is looked at once, when the run is over.
+ */
+import { AssertionError } from '../../core/base/assert.ts';
+import { emptyByteString } from '../../core/base/bytes.ts';
+import { isOfTheDisk } from '../../core/server/apply.ts';
+import type { MemberConfig } from '../../core/server/config.ts';
+import { Alarms, type MemberState } from '../../core/server/state.ts';
+import type { Configuration } from '../../core/raft/membership.ts';
+import type { Backend } from '../../core/storage/backend/backend.ts';
+import { Buckets } from '../../core/storage/backend/bucket_names.ts';
+import { type AuthState, namesOf, readAuthState } from '../../core/store/auth/records.ts';
+import { decodeLease, type Lease } from '../../core/store/lease/lease.ts';
+import { noLease, parseRevisionKey } from '../../core/store/mvcc/revision.ts';
+import type { MvccStore } from '../../core/store/mvcc/store.ts';
+import type { Guarantee } from '../checkers/linearizability/report.ts';
+
+export const auditGuarantees = {
+  audited: {
+    name: 'memory and backend agree',
+    guarantee:
+      'The leases, users, roles and alarms in a member’s memory are those in its backend, and those of every member at the same entry; each page of the backend is in use or free (etcd: the backend is the state machine).',
+  },
+} as const satisfies Record<string, Guarantee>;
+
+type Tell = (invariant: 'audited', sentence: string, members: readonly number[]) => void;
+
+/** What is held, a line for each thing. */
+type Inventory = readonly string[];
+
+export class Audit {
+  private readonly nameOf: (member: number) => string;
+  private readonly tell: Tell;
+  private readonly looked: Record<'audited', number>;
+  /** By entry: what the first one held who was audited there. */
+  private readonly seen = new Map<number, { readonly member: number; readonly held: Inventory }>();
+
+  constructor(nameOf: (member: number) => string, tell: Tell, looked: Record<'audited', number>) {
+    this.nameOf = nameOf;
+    this.tell = tell;
+    this.looked = looked;
+  }
+
+  /** Between two inputs of a member whose disk has done nothing wrong. */
+  look(state: MemberState, config: MemberConfig): void {
+    const held = inventoryOf(state.lessor.list(), state.auth.records, state.alarms, config);
+    this.onInventory(config.id, state.consistentIndex.position.index, held, storedIn(state.backend, config));
+  }
+
+  onInventory(member: number, index: number, held: Inventory, stored: Inventory): void {
+    const name = this.nameOf(member);
+    this.compare(member, [`${name}'s memory`, held], [`${name}'s backend`, stored]);
+    const first = this.seen.get(index);
+    if (first === undefined) this.seen.set(index, { member, held });
+    else this.compare(member, [`${name} at entry ${index}`, held], [this.nameOf(first.member), first.held]);
+  }
+
+  /** The same when it has applied all that there is. */
+  lookAtAll(state: MemberState, config: MemberConfig, { voters, learners }: Configuration): void {
+    const { lessor, store, membership, backend } = state;
+    const name = this.nameOf(config.id);
+    this.look(state, config);
+    const attached = lessor
+      .list()
+      .flatMap(({ id, keys }) => [...keys].map((key) => `key ${key} on lease ${id}`));
+    const leased = store
+      .range({ kind: 'span', low: emptyByteString, high: null })
+      .kvs.filter(({ lease }) => lease !== noLease)
+      .map(({ key, lease }) => `key ${key} on lease ${lease}`);
+    this.compare(config.id, [`${name}'s lessor`, attached], [`${name}'s store`, leased]);
+    const counted = [...voters.map((id) => `voter ${id}`), ...learners.map((id) => `learner ${id}`)];
+    const listed = membership
+      .list()
+      .map(({ id, isLearner }) => (isLearner ? `learner ${id}` : `voter ${id}`));
+    this.compare(config.id, [`${name}'s raft`, counted], [`${name}'s list of members`, listed]);
+    if (!store.compacting)
+      this.compare(config.id, [`${name}'s index`, indexed(store)], [`${name}'s backend`, changesIn(backend)]);
+    const wrong = wrongIn(backend);
+    if (wrong !== null) this.tell('audited', `${name}'s backend is not in order: ${wrong}`, [config.id]);
+  }
+
+  private compare(member: number, ...sides: readonly (readonly [holder: string, held: Inventory])[]): void {
+    this.looked.audited++;
+    for (const [at, [holder, held]] of sides.entries()) {
+      const [other = '', theirs = []] = sides[1 - at] ?? [];
+      const known = new Set(theirs);
+      const alone = held.find((line) => !known.has(line));
+      if (alone !== undefined)
+        return this.tell('audited', `${holder} has ${alone}, and ${other} has not`, [member]);
+    }
+  }
+}
+
+type StoredLease = Pick<Lease, 'id' | 'ttl' | 'remainingTtl'>;
+
+function inventoryOf(
+  leases: readonly StoredLease[],
+  auth: AuthState,
+  alarms: Alarms,
+  config: MemberConfig,
+): Inventory {
+  // Otherwise a start forgets the time left, as in etcd.
+  const left = ({ remainingTtl }: StoredLease): number => (config.persistLeaseCheckpoints ? remainingTtl : 0);
+  return [
+    ...leases.map((lease) => `lease ${lease.id} (${lease.ttl} s, checkpoint ${left(lease)} s)`),
+    ...namesOf(auth.users).map((name) => `user ${JSON.stringify(auth.users.get(name))}`),
+    ...namesOf(auth.roles).map((name) => `role ${JSON.stringify(auth.roles.get(name))}`),
+    ...alarms.list('NONE').map(({ alarm, memberID }) => `alarm ${alarm} (${memberID})`),
+    `auth revision ${auth.revision} (enabled: ${auth.enabled})`,
+  ];
+}
+
+function storedIn(backend: Backend, config: MemberConfig): Inventory {
+  const alarms = new Alarms();
+  alarms.recover(backend);
+  const view = backend.read();
+  const auth = readAuthState(view);
+  view.end();
+  return inventoryOf(storedLeases(backend), auth, alarms, config);
+}
+
+export function storedLeases(backend: Backend): StoredLease[] {
+  const leases: StoredLease[] = [];
+  const view = backend.read();
+  view.visit(Buckets.lease, emptyByteString, undefined, (_key, value) => leases.push(decodeLease(value)) > 0);
+  view.end();
+  return leases;
+}
+
+/** Without the deletes: the one at a compaction's own revision is stored for watchers, and no read needs it. */
+function indexed(store: MvccStore): Inventory {
+  const changes: string[] = [];
+  store.visitHistories((_key, generations) => {
+    for (const { revisions, ended } of generations)
+      for (const { main, sub } of ended ? revisions.slice(0, -1) : revisions)
+        changes.push(`change ${main}.${sub}`);
+    return true;
+  });
+  return changes;
+}
+
+function changesIn(backend: Backend): Inventory {
+  const changes: string[] = [];
+  const view = backend.read();
+  view.visit(Buckets.key, emptyByteString, undefined, (key) => {
+    const { revision, tombstone } = parseRevisionKey(key);
+    if (!tombstone) changes.push(`change ${revision.main}.${revision.sub}`);
+    return true;
+  });
+  view.end();
+  return changes;
+}
+
+/** A reader that never ends keeps all later pages from being used again. */
+function wrongIn(backend: Backend): string | null {
+  if (backend.openReaders > 0) return 'a read of it has never ended';
+  try {
+    backend.audit();
+    return null;
+  } catch (error) {
+    if (!isOfTheDisk(error) && !(error instanceof AssertionError)) throw error;
+    return error.message;
+  }
+}
