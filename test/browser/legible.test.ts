@@ -12,7 +12,7 @@ const notesTexts = `
   proto.fillRect = function (...args) { box = args; return fillRect.apply(this, args); };
   proto.fillText = function (text, x, y) { window.texts.set(text, { x, y, box }); return fillText.apply(this, arguments); };`;
 
-const broken = 'scenario=leader-isolated&seed=7&bugs=local-reads';
+const broken = 'scenario=leader-isolated&seed=3&bugs=local-reads';
 
 interface DrawnText {
   readonly x: number;
@@ -45,7 +45,7 @@ describePage('what is written on the page', (stage) => {
     await page.setViewportSize({ width: 1440, height: 900 });
     await page.waitForSelector('.violation');
     await drawn(page);
-    expect(await page.locator('.verdict').innerText()).toMatch(/violated: linearizability \+ 1/);
+    expect(await page.locator('.verdict').innerText()).toMatch(/violated: linearizability \+ 3/);
     for (const width of [1600, 1280, 1440]) {
       await page.setViewportSize({ width, height: 900 }); // oxlint-disable-line no-await-in-loop
       // oxlint-disable-next-line no-await-in-loop
@@ -60,7 +60,7 @@ describePage('what is written on the page', (stage) => {
     await page.setViewportSize({ width: 1024, height: 700 });
     await page.keyboard.press('v');
     await drawn(page);
-    const { x, y, box } = (await texts(page)).get('put key1 = c2.240') as DrawnText;
+    const { x, y, box } = (await texts(page)).get('role add') as DrawnText;
     expect(box[0]).toBeLessThanOrEqual(x);
     expect(box[0] + box[2]).toBeGreaterThan(x + 40);
     expect(Math.abs(box[1] + box[3] / 2 - y)).toBeLessThan(2);

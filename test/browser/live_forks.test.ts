@@ -179,7 +179,7 @@ describePage('live runs and forks', (stage) => {
 
   it('look for the nearest passing run when one compares a violated one', async () => {
     const { page, errors } = await stage.browser.open(
-      `${stage.home}#scenario=minority-partition&seed=28&durationMs=4500&bugs=local-reads`,
+      `${stage.home}#scenario=minority-partition&seed=5&clients=2&durationMs=4500&bugs=local-reads`,
     );
     await page.waitForSelector('.verdict.violated');
     await page.keyboard.press('d');

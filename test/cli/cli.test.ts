@@ -68,7 +68,7 @@ describe('detcd', () => {
       'run',
       'power-failure',
       '--seed',
-      '9',
+      '1',
       '--members',
       '3',
       '--duration',

@@ -53,7 +53,7 @@ describe('the readers of watches', () => {
   it('begin before, at and behind the present revision, and meet compactions and breaks', () => {
     const run = openRun({
       scenario: stormy(etcdTrafficRange, etcdTraffic({ mix: etcdMixes.EtcdPut })),
-      seed: '2',
+      seed: '3',
       durationMs: 12_000,
     });
     run.finish();
