@@ -76,6 +76,7 @@ export const waitingScript = 'npm run bench:fleet -- 2';
 /** What no line here stands for, and why. */
 export const notRunHere: Readonly<Record<string, string>> = {
   'npm run build && npm pack': 'installed.ts makes the tarball so',
+  'DETCD_RUNS=100000 npm run test:long -- test/checkers -t definition': 'the long checks run them less often',
   'npm run site': 'site.test.ts runs it',
   'detcd serve --auto-tls': 'package.test.ts runs it',
   'npm run mutants -- --pack DIR': 'test/fleet/fleet.long.test.ts runs it',

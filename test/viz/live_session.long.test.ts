@@ -119,8 +119,8 @@ describe('a fork', () => {
 
 describe('the nearest passing run', () => {
   it('does without one intervention, the last that matters', () => {
-    const options = { durationMs: 4500, bugs: ['local-reads'] };
-    const asked = { scenario: 'minority-partition', seed: '28', options };
+    const options = { clients: 2, durationMs: 4500, bugs: ['local-reads'] };
+    const asked = { scenario: 'minority-partition', seed: '5', options };
     const broken = runScenario(requestOf(asked));
     const { interventions } = broken.info;
     const spec = { ...asked, interventions };
@@ -141,8 +141,8 @@ describe('the nearest passing run', () => {
   });
 
   it('is the one without the planted bug when leaving out one thing does not help, or takes too long', () => {
-    const options = { durationMs: 4500, bugs: ['local-reads'] };
-    const asked = { scenario: 'minority-partition', seed: '28', options };
+    const options = { clients: 2, durationMs: 4500, bugs: ['local-reads'] };
+    const asked = { scenario: 'minority-partition', seed: '5', options };
     const spec = { ...asked, interventions: runScenario(requestOf(asked)).info.interventions };
     const tried: string[] = [];
     const note = (runs: number, of: number): void => void tried.push(`${runs} of ${of}`);

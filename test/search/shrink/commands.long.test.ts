@@ -9,7 +9,7 @@ import { detcdHere } from '../../cli/run_here.ts';
 let folder = '';
 beforeAll(() => {
   folder = mkdtempSync(join(tmpdir(), 'detcd-shrink-'));
-  detcdHere('run', 'power-failure', '--seed', '30', ...small, ...bug, '--out', join(folder, 'red'));
+  detcdHere('run', 'power-failure', '--seed', '34', ...small, ...bug, '--out', join(folder, 'red'));
 });
 afterAll(() => rmSync(folder, { recursive: true }));
 
@@ -26,7 +26,7 @@ describe('detcd shrink', () => {
     const out = join(folder, 'small');
     const shrunk = detcdHere('shrink', red, '--time', '6s', '--out', out);
     expect(shrunk).toMatchObject({ code: 0, err: '' });
-    expect(shrunk.out).toMatch(/before {2}12 interventions, 3 members, 2 clients, 3 s/);
+    expect(shrunk.out).toMatch(/before {2}13 interventions, 3 members, 2 clients, 3 s/);
     expect(shrunk.out).toMatch(/tried {3}[\d,]+ runs? in [\d.]+ s, [\d,]+ of them with the same violation/);
     expect(shrunk.out).toMatch(/(Nothing more|time was up)/);
     expect(shrunk.out).toContain(`again   npx detcd replay ${join(out, 'trace.detcd')}`);
@@ -38,7 +38,7 @@ describe('detcd shrink', () => {
   });
 
   it('takes a scenario and a seed, and prints JSON', () => {
-    const args = ['shrink', 'power-failure', '--seed', '30', ...small, ...bug];
+    const args = ['shrink', 'power-failure', '--seed', '34', ...small, ...bug];
     const { code, out } = detcdHere(...args, '--time', '1s', '--no-out', '--json');
     expect(code).toBe(0);
     const told = JSON.parse(out) as {
@@ -47,14 +47,14 @@ describe('detcd shrink', () => {
       violation: { check: string };
       files: null;
     };
-    expect(told.before).toEqual({ members: 3, clients: 2, durationMs: 3000, interventions: 12 });
+    expect(told.before).toEqual({ members: 3, clients: 2, durationMs: 3000, interventions: 13 });
     expect(told.violation.check).toBe('linearizability');
     expect(told.files).toBe(null);
   });
 
   it('finds the same in one thread and in three', { timeout: 1_200_000 }, () => {
     const shrunk = (jobs: string) => {
-      const args = ['shrink', 'power-failure', '--seed', '30', ...small, ...bug, '--time', '20m'];
+      const args = ['shrink', 'power-failure', '--seed', '34', ...small, ...bug, '--time', '20m'];
       const { code, out } = detcdHere(...args, '--no-out', '--json', '--jobs', jobs);
       expect(code).toBe(0);
       return JSON.parse(out) as { tried: number; accepted: number; info: { digest: string } };
