@@ -93,7 +93,8 @@ export function shortMoment(atNs: number): string {
 
 /** What an intervention does, as one would say it: `crash n2, unsynced writes are lost`. */
 export function actionWords(action: InterventionAction, nameOf: NameOf): string {
-  return faultOf(action).sentence(action, nameOf);
+  // A file of a newer build may have a kind that is not known here.
+  return byKind.get(action.kind)?.sentence(action, nameOf) ?? action.kind;
 }
 
 export function interventionLine({ atNs, ...action }: Intervention, nameOf: NameOf): string {
