@@ -189,7 +189,7 @@ export const v2Watch: Lesson = {
   title: 'A v2 watch loses events, a v3 watch does not',
   summary: 'Why etcd’s old API could not promise what the new one does.',
   runs: [
-    { name: 'watches by v2', scenario: 'v2-watches', seed: '3' },
+    { name: 'watches by v2', scenario: 'v2-watches', seed: '5' },
     { name: 'watches by v3', scenario: 'lesson-v2-watch', seed: '1' },
   ],
   steps: [
