@@ -392,8 +392,10 @@ export class Observation implements MemberObserver {
   private rehearse(member: Member, did: string): void {
     const isInNewFile = this.process.syncsDone.newLogFiles > this.logFilesAtApply;
     const kind = `${did}${isInNewFile ? ' with a new log file' : ''}`;
-    const count = this.counted(kind);
     this.snapshotMoment = null;
+    // A moment that can't be rehearsed does not use up those of the others.
+    if (member.failed || this.process.disk.faultsHit > 0) return;
+    const count = this.counted(kind);
     if (!rehearsedMoments.includes(count)) return;
     // What has just been written is only in the page cache.
     const mode = this.hasReplacedTail ? 'keep' : count % 2 === 1 ? 'drop' : 'tear';
