@@ -92,12 +92,6 @@ const lessonsFromZero = [
       story.call(2, { kind: 'get', key: 'x', via });
     },
   ),
-  fromZero('lesson-alone', 'The only member stores a key and crashes.', [1, 1], function* (story, leader) {
-    yield* putX(story, 1, leader);
-    story.crash(leader, 'keep');
-    yield* story.sleep(500);
-    story.call(1, { kind: 'get', key: 'x', via: leader });
-  }),
   fromZero(
     'lesson-one-dies',
     'A follower crashes, misses a put, and comes back.',

@@ -65,7 +65,7 @@ describePage('the language of the page', (stage) => {
     const { page, errors } = await stage.browser.open(`${stage.home}#lesson=leader&step=2&lang=en`, still);
     await page.locator('.lesson-show').click();
     await page.getByRole('button', { name: '中文' }).click();
-    await page.getByRole('heading', { name: '一切都经过领导人' }).waitFor();
+    await page.getByRole('heading', { name: '领导人宕机' }).waitFor();
     await page.waitForSelector('.ring-machines [aria-label*="领导人"]');
     expect(await page.locator('.lesson-check').textContent()).toMatch(/^✓ 已在这次运行中验证/);
     expect(

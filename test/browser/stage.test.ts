@@ -35,7 +35,7 @@ describePage('the stage on a phone', (stage) => {
     await page.setViewportSize({ width: 390, height: 844 });
     await page.goto(`${stage.home}?lang=${lang}&theme=${theme}`);
     await page.locator('a[href="#lesson=agree"]').click();
-    for (const steps of [4, 3, 3, 2, 3]) {
+    for (const steps of [3, 2, 2, 2, 3]) {
       for (let turn = 0; turn < 2 * steps; turn++) {
         await page.waitForSelector(turn % 2 === 0 ? '.choice:enabled' : '.lesson-answer');
         expect(await hardToRead(page), page.url()).toEqual([]);
@@ -144,12 +144,35 @@ describePage('the stage', (stage) => {
     ]);
     // The scenario's sentence tells how the story ends.
     expect(await page.locator('.run-name p').isVisible()).toBe(false);
+    expect(await page.locator('.run').innerText()).not.toMatch(/pre-|lesson-/);
+    await page.getByRole('button', { name: /^Lanes again/ }).click();
+    expect(await page.locator('.run').innerText()).not.toMatch(/pre-/);
+    await page.locator('.to-stage').click();
+    await page.locator('.lesson').focus();
     await page.keyboard.press('b');
+    await page.waitForSelector('.ring-machines [aria-label*="pre-vote"]');
     expect(await page.locator('.choice').nth(1).getAttribute('aria-pressed')).toBe('true');
     expect(await end()).toBeGreaterThan(before);
     expect((await page.locator('.lesson-next').boundingBox())?.y).toBeLessThan(650);
     await page.keyboard.press('PageDown');
     expect(page.url()).toContain('step=2');
+    await page.close();
+  });
+
+  it('in a lesson no name of a run, no finding of a checker and no result of a call comes before the answer', async () => {
+    const { page } = await stage.browser.open(`${stage.home}#lesson=read-index&step=4`, {
+      reducedMotion: 'reduce',
+    });
+    await page.waitForSelector('.choice:enabled');
+    await page.waitForSelector('.ring-machines circle');
+    expect(`${await page.title()} ${await page.locator('body').innerText()}`).not.toMatch(/bug-|no answer/);
+    await page.evaluate(`document.querySelector('.tooltip').hidden = false`);
+    expect(await page.locator('.tooltip').isVisible()).toBe(false);
+    await page.evaluate(`location.hash = 'lesson=figure-8&step=4'`);
+    await page.getByRole('heading', { name: 'The leader between is back' }).waitFor();
+    await page.locator('.ring-news', { hasText: 'is leader in term 7' }).waitFor();
+    await page.locator('.lesson-show').click();
+    await page.locator('.ring-news', { hasText: 'was committed' }).waitFor();
     await page.close();
   });
 
@@ -160,9 +183,9 @@ describePage('the stage', (stage) => {
     await page.setViewportSize({ width: 1280, height: 720 });
     const unknown = /member|cluster|\blog\b|entr[yi]|commit|append|\back\b|seed|serializable|pre-vote/i;
     const lessons = [
-      ['Why agree at all?', 4, /leader|follower|term|vote/],
-      ['One machine dies', 3, /leader|follower|term|vote/],
-      ['A leader', 3, /\bterm/],
+      ['Why agree at all?', 3, /leader|follower|term|vote/],
+      ['One machine dies', 2, /leader|follower|term|vote/],
+      ['A leader', 2, /\bterm/],
       ['A term', 2, /majority/],
       ['A majority', 3, unknown],
     ] as const;

@@ -43,8 +43,8 @@ export const readIndex: Lesson = {
   title: 'A read that asks, and one that does not',
   summary: 'Why a member can’t answer a read from what it knows, and what it costs to be sure.',
   runs: [
-    { name: 'answers by itself', scenario: 'bug-local-reads', seed: '3', bugs: ['local-reads'] },
-    { name: 'asks (ReadIndex)', scenario: 'bug-local-reads', seed: '3' },
+    { name: 'with the mistake', scenario: 'bug-local-reads', seed: '3', bugs: ['local-reads'] },
+    { name: 'without the mistake', scenario: 'bug-local-reads', seed: '3' },
   ],
   steps: [
     {
@@ -68,7 +68,7 @@ export const readIndex: Lesson = {
       },
     },
     {
-      title: 'Why it is wrong',
+      title: 'What the checker says',
       waits: 'another read',
       when: begins(isRead),
       camera: { beforeMs: 30, afterMs: 25 },
@@ -345,7 +345,7 @@ export const quotaAlarm: Lesson = {
     },
     {
       title: 'There is room again',
-      waits: 'somebody to look at the alarm',
+      waits: 'the files to be small',
       when: begins(({ words }) => words.startsWith('alarm')),
       camera: { beforeMs: 350, afterMs: 150 },
       text: 'The databases are small now.',

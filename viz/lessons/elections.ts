@@ -36,6 +36,7 @@ export const election: Lesson = {
       title: 'A timer runs out',
       waits: 'the first timer to end',
       when: becomes('preCandidate'),
+      stopsBefore: true,
       camera: { beforeMs: 400, afterMs: 20 },
       text: ({ run, at }) =>
         t`Three members have started. Each waits for a leader to speak, 1 to 2 seconds, drawn at random. Nobody speaks. The first whose time is up is ${who(run, at)}.`,
@@ -157,7 +158,7 @@ export const splitVote: Lesson = {
   runs: [{ name: 'split vote', scenario: 'lesson-split-vote', seed: '5' }],
   steps: [
     {
-      title: 'Three are left of four',
+      title: 'One of four crashes',
       waits: 'the leader to crash',
       when: event('crash'),
       camera: { beforeMs: 300, afterMs: 250 },
@@ -180,8 +181,8 @@ export const splitVote: Lesson = {
     },
     {
       title: 'Everybody has voted',
-      waits: 'the first answer to a request for a vote',
-      when: delivered('MsgVoteResp'),
+      waits: 'the first request for a vote to arrive',
+      when: delivered('MsgVote'),
       camera: { beforeMs: 300, afterMs: 20 },
       text: 'Each has voted for itself, and a vote is given once a term: it is on the disk.',
       question: {
@@ -345,7 +346,7 @@ export const preVote: Lesson = {
     {
       title: 'With PreVote: back',
       run: 1,
-      waits: 'the follower to be back in the second cluster',
+      waits: 'the cut to heal in the second cluster',
       when: event('deliver', (run, at) => laneOf(run, at) === away(run)),
       camera: { beforeMs: 500, afterMs: 600 },
       text: ({ run }) => t`With PreVote, ${nameOf(run, away(run))} is in the same term as its leader.`,

@@ -2,6 +2,7 @@
  * Five lessons for somebody who has never heard of Raft: one thought and one picture a step, on a stage that shows only what has been told so far.
  *
  * A word of the trade stands between stars where it is explained, and is not used before. Whatever a step says of its run, it asserts.
+ * A slow reader must come to "a majority" in five minutes (test/viz/lessons/five_minutes.test.ts): who adds a sentence takes one away.
  */
 import { copyAt, plainCall } from '../drawing/ring.ts';
 import { Role } from '../model/members.ts';
@@ -23,9 +24,11 @@ import {
   type Lesson,
   nameOf,
   nsOf,
+  onItsLane,
   operationOf,
   sent,
   stateOf,
+  thereafter,
   who,
 } from './lesson.ts';
 
@@ -78,19 +81,18 @@ const agree: Lesson = {
   runs: [{ name: 'agree', scenario: 'lesson-agree', seed: '1' }],
   steps: [
     {
-      title: 'One number, three machines',
+      title: 'One number',
       waits: 'somebody to store a number',
       when: asks('put x = 1'),
       camera,
-      text: 'The circles n1, n2 and n3 are three computers, or *machines*. Together they keep one number, called x. The box c1 is a *client*: a program that uses them. It asks one machine: *put* x = 1, which means “store 1 as x”.',
+      text: 'The circles are computers, or *machines*. They keep one number, x. The box c1 is a *client*: it uses them. It asks one machine to store, or *put*, x = 1.',
       question: {
-        ask: 'Which machines will have the number?',
-        choices: ['Only the one that was asked', 'All three', 'None: the client keeps it'],
+        ask: 'Which machines will have it?',
+        choices: ['Only that one', 'All three', 'None of them'],
         right: 1,
       },
       reveal: copied(1, 3),
-      answer:
-        'The dots are *messages*: what one computer sends to another. Hollow ones are replies. Messages carry the number to every machine. Now each has its own *copy* of x, so it is not lost if one of them breaks.',
+      answer: 'The dots are *messages*: they carry x to all three. Each now has its own *copy*.',
       assert: {
         says: 'No machine had the number before. All three have it now.',
         holds: ({ run, at, shown }) =>
@@ -101,17 +103,17 @@ const agree: Lesson = {
       title: 'A machine is cut off',
       waits: 'the next number',
       when: asks('put x = 2'),
-      camera: { ...camera, beforeMs: 700 },
+      camera: { ...camera, beforeMs: 500 },
       text: ({ run }) =>
-        t`The lines are the *network*, on which messages travel. It can break (red): ${names(run, cutOff(run))} is *cut off* from the other two. It still runs, but their messages to it are lost (red dots). Now c1 asks: put x = 2.`,
+        t`The *network* (the lines) breaks: ${names(run, cutOff(run))} is cut off from the others. Now c1 puts x = 2.`,
       question: {
         ask: ({ run }) => t`What will the copy of ${nameOf(run, away(run))} say?`,
-        choices: ['x = 1', 'x = 2', 'Nothing: it forgets x'],
+        choices: ['x = 1', 'x = 2', 'It forgets x'],
         right: 0,
       },
       reveal: answeredAnd(copied(2, 2)),
       answer: ({ run }) =>
-        t`Two copies say 2, and c1 has heard “done”. But ${nameOf(run, away(run))} still says 1, and does not know that this is old.`,
+        t`Two copies say 2, and c1 hears “done”. But ${nameOf(run, away(run))} still says 1.`,
       assert: {
         says: 'The client heard “done”. Two machines have 2; the one that is cut off has 1.',
         holds: ({ run, at, shown }) =>
@@ -121,16 +123,15 @@ const agree: Lesson = {
       },
     },
     {
-      title: 'A quick answer',
+      title: 'A second client',
       waits: 'a second client',
       when: asks('get x, quickly'),
       camera,
       text: ({ run }) =>
-        t`A second client, c2, can still reach ${nameOf(run, away(run))}. It asks: *get* x, which means “tell me x”. It adds: “quickly, do not ask the others”.`,
+        t`c2 asks ${nameOf(run, away(run))}: *get* x, quickly. That means: “tell me x, without asking the others”.`,
       question: { ask: 'What does c2 hear?', choices: ['x = 2', 'x = 1', 'No answer'], right: 1 },
       reveal: itsReturn,
-      answer:
-        'c1 knows that x is 2, and c2 believes that it is 1. If x is the number of free seats on a plane, somebody now has a problem.',
+      answer: 'c1 has stored 2, but c2 hears 1. If x counts free seats on a plane, that is a problem.',
       assert: {
         says: 'c2 asked the machine that is cut off, and heard 1 after 2 was stored.',
         holds: ({ run, at }) =>
@@ -140,24 +141,8 @@ const agree: Lesson = {
           holders(run, at, 2).length === 2,
       },
     },
-    {
-      title: 'A careful answer',
-      waits: 'c2 to ask again',
-      when: asks('get x'),
-      camera,
-      text: ({ run }) =>
-        t`c2 asks ${nameOf(run, away(run))} again, this time in the usual way. Now the machine may only say what the machines *agree* on: the newest number that they have stored together.`,
-      question: { ask: 'What does c2 hear this time?', choices: ['x = 1', 'x = 2', 'No answer'], right: 2 },
-      reveal: itsReturn,
-      answer: ({ run }) =>
-        t`${nameOf(run, away(run))} cannot reach the others, so it cannot know if its copy is the newest. It tells no number, and c2 gives up. That is not nice, but it is not wrong.`,
-      assert: {
-        says: 'c2 asked the same machine, and heard no number.',
-        holds: ({ run, at }) => who(run, at) === 'c2' && asked(run, at) === away(run) && !isAnswered(run, at),
-      },
-    },
   ],
-  end: 'Copies keep a number safe, but copies can differ. Machines that agree act like one machine: a client hears the newest number, or nothing.',
+  end: 'Copies can differ. So machines must *agree*: a client hears the newest number, or nothing.',
 };
 
 // --- one machine dies
@@ -165,50 +150,24 @@ const agree: Lesson = {
 const oneDies: Lesson = {
   id: 'one-dies',
   title: 'One machine dies',
-  summary: 'Why one machine is not enough, and what three can do.',
+  summary: 'Three machines go on when one of them stops.',
   plain: 'copies',
-  runs: [
-    { name: 'with one machine', scenario: 'lesson-alone', seed: '1' },
-    { name: 'with three machines', scenario: 'lesson-one-dies', seed: '1' },
-  ],
+  runs: [{ name: 'with three machines', scenario: 'lesson-one-dies', seed: '1' }],
   steps: [
     {
-      title: 'Alone',
-      waits: 'the machine to stop',
-      when: asks('get x'),
-      camera: { ...camera, beforeMs: 1600 },
-      text: 'Why not use only one machine? It always agrees with itself. This one has stored x = 1. Then it *dies*: it stops at once, as when the power fails. c1 asks: get x.',
-      question: {
-        ask: 'What does c1 hear?',
-        choices: ['x = 1', 'No answer', 'That there is no x'],
-        right: 1,
-      },
-      reveal: itsReturn,
-      answer: 'Nobody is there to answer. Every client has to wait until somebody repairs this one machine.',
-      assert: {
-        says: 'The only machine had x = 1 and died. c1 heard no number.',
-        holds: ({ run, at }) =>
-          run.members.length === 1 &&
-          holders(run, at, 1).length === 1 &&
-          alive(run, at) === 0 &&
-          !isAnswered(run, at),
-      },
-    },
-    {
       title: 'One of three',
-      run: 1,
       waits: 'one of three to stop',
       when: asks('put x = 2'),
-      camera: { ...camera, beforeMs: 700 },
+      camera: { ...camera, beforeMs: 500 },
       text: ({ run }) =>
-        t`The same with three machines. All have x = 1, and ${who(run, crash(run, -1))} dies. c1 asks one of the others: put x = 2.`,
+        t`${who(run, crash(run, -1))} *dies*: it stops, as when the power fails. c1 puts x = 2.`,
       question: {
         ask: 'What happens?',
-        choices: ['They wait for the dead machine', 'The two store it', 'They refuse it'],
+        choices: ['The others wait for it', 'The two store it', 'They refuse it'],
         right: 1,
       },
       reveal: answeredAnd(copied(2, 2)),
-      answer: 'Two of three are enough. c1 hears “done”, and does not even notice that a machine is dead.',
+      answer: 'Two of three are enough: c1 hears “done”.',
       assert: {
         says: 'All three had 1. With one of them dead, two stored 2 and c1 heard “done”.',
         holds: ({ run, at, shown }) =>
@@ -220,19 +179,18 @@ const oneDies: Lesson = {
     },
     {
       title: 'It comes back',
-      run: 1,
       waits: 'the machine to start again',
-      when: event('boot'),
+      // At the boot itself the stage still shows it dead.
+      when: thereafter(event('boot'), onItsLane(event('syncDone'))),
       camera,
-      text: ({ run, at }) => t`${who(run, at)} starts again. It has kept its old copy, x = 1.`,
+      text: ({ run, at }) => t`${who(run, at)} starts again with its old copy, x = 1.`,
       question: {
-        ask: 'What will the three copies say in a moment?',
-        choices: ['All say 1', 'All say 2', 'Two say 2, one says 1'],
+        ask: 'What will the copies say?',
+        choices: ['All say 1', 'All say 2', 'They still differ'],
         right: 1,
       },
       reveal: copied(2, 3),
-      answer: ({ run, at }) =>
-        t`${who(run, at)} is sent what it has missed. No client had to ask for that: the machines repair the copy themselves.`,
+      answer: ({ run, at }) => t`${who(run, at)} is sent what it has missed.`,
       assert: {
         says: 'It came back with 1. Now all three have 2, and no client asked for anything.',
         holds: ({ run, at, shown }) =>
@@ -242,7 +200,7 @@ const oneDies: Lesson = {
       },
     },
   ],
-  end: 'Three machines go on when one of them dies. When it is back, it gets what it has missed.',
+  end: 'With three machines, one may die.',
 };
 
 // --- a leader
@@ -258,17 +216,17 @@ const leader: Lesson = {
       title: 'Who decides?',
       waits: 'the first timer to end',
       when: becomes('candidate'),
-      camera: { ...camera, beforeMs: 1500 },
+      camera: { ...camera, beforeMs: 1000 },
       text: ({ run, at }) =>
-        t`If two clients put at the same time, one machine must decide which comes first: the *leader*. The others are its *followers*. At the start there is no leader. Each machine waits for a random time: the arc around it is its *timer*. The timer of ${who(run, at)} ends first. It becomes a *candidate*: it wants to lead.`,
+        t`One machine decides the order of changes: the *leader*. The others are *followers*. To find a leader, each starts a *timer* of random length (the arc). The timer of ${who(run, at)} ends first: it becomes a *candidate*.`,
       question: {
-        ask: 'How does it become the leader?',
-        choices: ['It was first, and that is enough', 'It asks the others', 'A client has to choose it'],
+        ask: 'How does it get to lead?',
+        choices: ['Being first is enough', 'It asks the others', 'A client chooses it'],
         right: 1,
       },
       reveal: becomes('leader'),
       answer: ({ run, at }) =>
-        t`${who(run, at)} asks each machine for its *vote*: a yes or a no. This is an *election*. Its own yes and one more are two of three, and it leads.`,
+        t`It asks for *votes*: this is an *election*. With two of three, its own included, ${who(run, at)} leads.`,
       assert: {
         says: 'Nobody led before. The first candidate leads after one vote of another machine.',
         holds: ({ run, at, shown }) =>
@@ -278,43 +236,20 @@ const leader: Lesson = {
       },
     },
     {
-      title: 'Everything goes through the leader',
-      waits: 'a client',
-      when: asks('put x = 1'),
-      camera,
-      text: ({ run, at }) =>
-        t`c1 does not know who leads. It asks ${nameOf(run, asked(run, at))}, a follower: put x = 1.`,
-      question: {
-        ask: 'What does the follower do?',
-        choices: ['It stores x and tells the others', 'It passes it to the leader', 'It starts an election'],
-        right: 1,
-      },
-      reveal: copied(1, 3),
-      answer:
-        'The follower passes it on, and the leader sends it to all. So every machine gets the same changes in the same order.',
-      assert: {
-        says: 'The follower sent it on, and the leader was the first to have x = 1.',
-        holds: ({ run, at }) =>
-          asked(run, at) !== leaderAt(run, at) &&
-          laneOf(run, sent('MsgProp')(run, at)) === asked(run, at) &&
-          laneOf(run, copied(1, 1)(run, at)) === leaderAt(run, at),
-      },
-    },
-    {
       title: 'The leader dies',
       waits: 'the leader to die',
       when: crash,
-      camera: { ...camera, beforeMs: 1000 },
+      camera: { ...camera, beforeMs: 700 },
       text: ({ run, at }) =>
-        t`Ten times a second the leader says “I am here”. These messages, the small grey dots, are *heartbeats*. Each one sets a follower’s timer back to zero. Now ${who(run, at)}, the leader, dies.`,
+        t`The leader keeps saying “I am here”. Each such *heartbeat* (grey dots) restarts the timers. Now ${who(run, at)}, the leader, dies.`,
       question: {
         ask: 'How do the followers find out?',
-        choices: ['The leader sends a last message', 'A timer ends', 'A client tells them'],
+        choices: ['It says goodbye', 'A timer ends', 'A client tells them'],
         right: 1,
       },
       reveal: becomes('leader'),
       answer: ({ run, shown }) =>
-        t`No heartbeat comes, so the timers run on. The timer of ${who(run, shown)} ends first, and there is a new election. After about a second there is a leader again. No person had to help.`,
+        t`No heartbeat comes, so a timer ends. ${who(run, shown)} wins a new election.`,
       assert: {
         says: 'In its last second the leader sent ten heartbeats to each follower. Then the first candidate won.',
         holds: ({ run, at, shown }) =>
@@ -329,7 +264,7 @@ const leader: Lesson = {
       },
     },
   ],
-  end: 'One leader puts all changes in order. When its heartbeats stop, the others choose a new one.',
+  end: 'When a leader is silent, the others choose a new one.',
 };
 
 // --- a term
@@ -347,15 +282,15 @@ const term: Lesson = {
       when: event('pause'),
       camera: { ...camera, beforeMs: 600 },
       text: ({ run, at }) =>
-        t`Every election has a number, and its winner leads under that number: its *term*. Counting starts at 2 here. ${who(run, at)} leads in term 2. Now it is cut off, and *paused*: it is not dead, but it stands still, like a laptop that was closed.`,
+        t`Each election has a number: its *term*. ${who(run, at)} leads in term 2. Now it is cut off and *paused*, like a closed laptop.`,
       question: {
-        ask: 'The others will choose a new leader. In which term?',
+        ask: 'Which term will the next leader have?',
         choices: ['Term 1', 'Term 2', 'Term 3'],
         right: 2,
       },
       reveal: becomes('leader'),
       answer: ({ run, at, shown }) =>
-        t`A candidate always counts one up. ${who(run, shown)} leads in term 3, and has a new colour. ${who(run, at)} has seen nothing of this.`,
+        t`A candidate counts one up: ${who(run, shown)} leads in term 3. ${who(run, at)} knows nothing of it.`,
       assert: {
         says: 'The paused leader is still in term 2. Another machine leads in term 3.',
         holds: ({ run, at, shown }) =>
@@ -372,19 +307,18 @@ const term: Lesson = {
       when: done('heal'),
       camera: { ...camera, beforeMs: 500 },
       text: ({ run, at }) =>
-        t`${nameOf(run, away(run))} goes on, and believes that it still leads. But ${nameOf(run, leaderAt(run, at))} leads, too. Now the network is whole again. Every message between them carries the term of its sender.`,
+        t`${nameOf(run, away(run))} is back, and believes that it still leads. But ${nameOf(run, leaderAt(run, at))} leads, too.`,
       question: {
         ask: 'Who gives way?',
         choices: [
-          ({ run }) => t`${nameOf(run, away(run))}, the leader of term 2`,
-          ({ run, at }) => t`${nameOf(run, leaderAt(run, at))}, the leader of term 3`,
-          'Both, and there is an election',
+          ({ run }) => t`${nameOf(run, away(run))} (term 2)`,
+          ({ run, at }) => t`${nameOf(run, leaderAt(run, at))} (term 3)`,
+          'Both',
         ],
         right: 0,
       },
       reveal: becomes('follower'),
-      answer: ({ run, shown }) =>
-        t`The higher term is the newer one. ${who(run, shown)} sees a 3 in a message, knows that its own time is over, and becomes a follower.`,
+      answer: ({ run, shown }) => t`${who(run, shown)} sees term 3 in a message, and becomes a follower.`,
       assert: {
         says: 'Two machines believed that they led. The one of term 2 now follows in term 3; the other still leads.',
         holds: ({ run, at, shown }) =>
@@ -396,7 +330,7 @@ const term: Lesson = {
       },
     },
   ],
-  end: 'A term tells an old leader from a new one. Whoever sees a higher term gives way.',
+  end: 'Whoever sees a higher term gives way.',
 };
 
 // --- a majority
@@ -409,11 +343,11 @@ const majority: Lesson = {
   runs: [{ name: 'majority', scenario: 'lesson-majority', seed: '1' }],
   steps: [
     {
-      title: 'How many are enough?',
+      title: 'Five machines',
       waits: 'two machines to die',
       when: asks('put x = 1'),
-      camera: { ...camera, beforeMs: 700 },
-      text: 'Now there are five machines, and two of them die. c1 asks the leader: put x = 1.',
+      camera: { ...camera, beforeMs: 500 },
+      text: 'Now there are five machines, and two die. c1 puts x = 1.',
       question: {
         ask: 'Will c1 hear “done”?',
         choices: ['Yes: three are enough', 'No: four are needed', 'No: all five are needed'],
@@ -421,7 +355,7 @@ const majority: Lesson = {
       },
       reveal: answeredAnd(copied(1, 3)),
       answer:
-        'A change counts when more than half of all machines have it. That is a *majority*: two of three, or three of five. An election needs a majority, too.',
+        'A change counts when more than half of all machines have it. That is a *majority*: two of three, or three of five.',
       assert: {
         says: 'Three of five machines were alive. They stored it, and c1 heard “done”.',
         holds: ({ run, at, shown }) =>
@@ -446,7 +380,7 @@ const majority: Lesson = {
       },
       reveal: answeredAnd(becomes('leader')),
       answer: ({ run, shown }) =>
-        t`Two of five are no majority, so x = 2 does not count, and c1 gives up. The other three are a majority: they have chosen ${nameOf(run, leaderAt(run, shown))} as their leader.`,
+        t`Two of five are no majority, so x = 2 does not count, and c1 gives up. An election needs a majority, too. The other three are one: they have chosen ${nameOf(run, leaderAt(run, shown))} as their leader.`,
       assert: {
         says: 'The old leader’s side has two machines, and no copy says 2. The other side has a new leader.',
         holds: ({ run, at, shown }) =>

@@ -55,6 +55,8 @@ export interface LessonStep {
   /** What it waits for, in words: "a timer runs out". */
   readonly waits: string;
   readonly when: Find;
+  /** That event would tell the answer: it is hidden, too. */
+  readonly stopsBefore?: boolean;
   readonly camera: Camera;
   /** The situation, with everything after `when` still hidden. */
   readonly text: Words;

@@ -72,7 +72,7 @@ export const replication: Lesson = {
       },
     },
     {
-      title: 'Committed',
+      title: 'The first answer',
       waits: 'the first answer to the append',
       when: delivered('MsgAppResp'),
       camera: { beforeMs: 40, afterMs: 6 },
@@ -96,7 +96,7 @@ export const replication: Lesson = {
       },
     },
     {
-      title: 'The others hear of it',
+      title: 'The followers',
       waits: 'the other follower to answer',
       when: delivered('MsgAppResp'),
       camera: { beforeMs: 60, afterMs: 6 },
@@ -145,7 +145,7 @@ export const replication: Lesson = {
       },
     },
     {
-      title: 'It catches up',
+      title: 'The cut is over',
       waits: 'the cut to heal',
       when: done('heal'),
       camera: { beforeMs: 60, afterMs: 20 },
@@ -215,16 +215,16 @@ export const fsyncLoss: Lesson = {
   summary: 'Why an answer must wait for the disk, shown on a program that does not wait.',
   runs: [
     {
-      name: 'answers before its disk is done',
+      name: 'with the mistake',
       scenario: 'bug-respond-before-fsync',
       seed: '1',
       bugs: ['respond-before-fsync'],
     },
-    { name: 'waits for its disk', scenario: 'bug-respond-before-fsync', seed: '1' },
+    { name: 'without the mistake', scenario: 'bug-respond-before-fsync', seed: '1' },
   ],
   steps: [
     {
-      title: 'A slow disk, and a hasty program',
+      title: 'A slow disk',
       waits: 'a disk to become slow',
       when: done('disk'),
       camera: { beforeMs: 4, afterMs: 6 },
@@ -333,12 +333,12 @@ export const figure8: Lesson = {
   summary: 'Why a leader counts only entries of its own term: the famous counterexample of the Raft paper.',
   runs: [
     {
-      name: 'counts any entry',
+      name: 'with the mistake',
       scenario: 'bug-commit-earlier-term',
       seed: '1',
       bugs: ['commit-earlier-term'],
     },
-    { name: 'counts those of its own term', scenario: 'bug-commit-earlier-term', seed: '1' },
+    { name: 'without the mistake', scenario: 'bug-commit-earlier-term', seed: '1' },
   ],
   steps: [
     {

@@ -47,13 +47,13 @@ function logEnd(run: RunModel, at: number): number {
 
 export const snapshotInstall: Lesson = {
   id: 'snapshot',
-  title: 'A snapshot is sent',
+  title: 'A snapshot',
   summary: 'What a leader does for a member that needs entries which no longer exist.',
   runs: [{ name: 'snapshot', scenario: 'lesson-snapshot', seed: '1' }],
   steps: [
     {
-      title: 'The log is cut',
-      waits: 'the leader to save a snapshot while a follower is away',
+      title: 'One is cut off',
+      waits: 'the leader to save a snapshot',
       when: thereafter(done('cut'), leaderSaves),
       camera: { beforeMs: 900, afterMs: 100 },
       text: ({ run, at }) =>
@@ -100,7 +100,7 @@ export const snapshotInstall: Lesson = {
       },
     },
     {
-      title: 'It takes the place of everything',
+      title: 'It has arrived',
       waits: 'the snapshot to arrive',
       when: event('deliver', (run, at) => arg(run, at, 'deliver', 'type') === 7),
       camera: { beforeMs: 40, afterMs: 15 },
@@ -126,8 +126,8 @@ export const snapshotInstall: Lesson = {
       },
     },
     {
-      title: 'Then as usual',
-      waits: 'the next entries for it',
+      title: 'What came since',
+      waits: 'the member to go on',
       when: event('append', (run, at) => laneOf(run, at) === away(run)),
       camera: { beforeMs: 60, afterMs: 40 },
       text: 'Meanwhile the leader has gone on writing.',

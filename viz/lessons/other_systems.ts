@@ -104,7 +104,7 @@ const sameFault: Lesson = {
 
 const zookeeper: Lesson = {
   id: 'zookeeper',
-  title: 'ZooKeeper: a read from the past',
+  title: 'ZooKeeper: a read while a server is behind',
   summary: 'Why a quick read may be old, and what a client can do about it.',
   runs: [
     { name: 'with ZooKeeper', scenario: 'lesson-stale-zookeeper', seed: '1' },

@@ -81,17 +81,22 @@ export class LessonPlayer {
     parts.page.classList.add('in-lesson');
     parts.side.prepend(this.panel.element);
     const second = this.models[1];
-    const below = this.lesson.sideBySide === true && second !== undefined ? parts.compareWith(second) : null;
+    const names = this.lesson.runs.map(({ name }) => translated(name));
+    const below =
+      this.lesson.sideBySide === true && second !== undefined
+        ? parts.compareWith(second, names[1] ?? '')
+        : null;
     this.sessions = below === null ? [parts.session] : [parts.session, below];
     this.curtain = new Curtain(parts.session, [...parts.page.querySelectorAll('.stage')]);
     this.enter();
-    const { plain, runs } = this.lesson;
-    if (plain !== undefined) {
-      parts.page.classList.add('from-zero');
-      parts.page.querySelector('h1')?.replaceChildren(t`How machines agree`);
-    }
-    const pair = below === null ? null : { second: below, names: runs.map(({ name }) => translated(name)) };
-    parts.setStage({ plain: plain ?? null, pair }, this.isOnStage);
+    const { plain } = this.lesson;
+    if (plain !== undefined) parts.page.classList.add('from-zero');
+    // Not the scenario's name: `bug-local-reads` tells how it ends.
+    parts.page.querySelector('h1')?.replaceChildren(t`How machines agree`);
+    document.title = `${translated(this.lesson.title)} \u00b7 detcd`;
+    const pair = below === null ? null : { second: below, names };
+    const asked = () => (this.place.chosen === null ? this.lesson.steps[this.place.step] : undefined);
+    parts.setStage({ plain: plain ?? null, pair, asked }, this.isOnStage);
     // A clicker works wherever the last click has left the keyboard.
     parts.page.addEventListener(
       'keydown',
@@ -118,6 +123,7 @@ export class LessonPlayer {
     const { step } = this.place;
     this.chosen.set(step, choice);
     this.place = { ...this.place, chosen: choice };
+    this.parts?.page.classList.remove('is-asking');
     this.panel.render(this.place, this.scenes[step]);
     this.reveal();
     this.panel.element.querySelector<HTMLElement>('.lesson-answer')?.focus();
@@ -130,6 +136,7 @@ export class LessonPlayer {
     const { step } = place;
     const scene = this.scenes[step];
     const known = this.chosen.get(step) ?? null;
+    parts.page.classList.toggle('is-asking', scene !== undefined && known === null);
     if (scene === undefined) {
       curtain.open();
       parts.page.classList.add('lesson-over');
@@ -147,9 +154,11 @@ export class LessonPlayer {
       this.reveal();
       return;
     }
-    const atNs = timeOf(scene, scene.at);
+    const atNs = timeOf(scene, scene.at) + (this.lesson.steps[step]?.stopsBefore === true ? -hairNs : hairNs);
     const { startNs } = this.look(scene, scene.at);
-    void curtain.moveTo(atNs + hairNs, startNs).then(() => {
+    // A selected call is read out with its result.
+    parts.announce('');
+    void curtain.moveTo(atNs, startNs).then(() => {
       if (this.place.step !== step || this.curtain !== curtain) return;
       if (!this.place.arrived) {
         this.place = { ...this.place, arrived: true };
@@ -223,7 +232,7 @@ export interface RunParts {
   /** Says what the stage has on it, and whether it takes the place of the lanes now. */
   readonly setStage: (cast: Cast, isShown: boolean) => void;
   /** Shows a second run below the first; what looks at it. */
-  readonly compareWith: (model: RunModel) => Session;
+  readonly compareWith: (model: RunModel, name: string) => Session;
 }
 
 /** Where a learner is: `chosen` is -1 for one who asked to be shown, null for one who has not answered. */
@@ -457,7 +466,11 @@ function progress(lesson: Lesson, now: number, goTo: (step: number) => void): HT
           type: 'button',
           class: at < now ? 'past' : at === now ? 'now' : '',
           'aria-current': at === now ? 'step' : undefined,
-          'aria-label': t`Step ${at + 1} of ${lesson.steps.length}: ${translated(title)}`,
+          // What comes next may tell how this step ends.
+          'aria-label':
+            at > now
+              ? t`Step ${at + 1} of ${lesson.steps.length}`
+              : t`Step ${at + 1} of ${lesson.steps.length}: ${translated(title)}`,
           onclick: () => goTo(at),
         },
         String(at + 1),

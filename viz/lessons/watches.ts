@@ -24,7 +24,7 @@ export const watchResume: Lesson = {
   runs: [{ name: 'watch', scenario: 'lesson-watch-resume', seed: '1' }],
   steps: [
     {
-      title: 'Every change has a number',
+      title: 'A watch begins',
       waits: 'c2 to hear of changes',
       when: thereafter(hears(1), hears(1)),
       camera: { beforeMs: 250, afterMs: 30 },
@@ -186,7 +186,7 @@ function heardUpTo(run: RunModel, last: number): number {
 
 export const v2Watch: Lesson = {
   id: 'v2-watch',
-  title: 'A v2 watch loses events, a v3 watch does not',
+  title: 'A watch that was away: v2 and v3',
   summary: 'Why etcd’s old API could not promise what the new one does.',
   runs: [
     { name: 'watches by v2', scenario: 'v2-watches', seed: '5' },
@@ -237,8 +237,8 @@ export const v2Watch: Lesson = {
       },
     },
     {
-      title: 'What it never learns',
-      waits: 'the program to give up what it missed',
+      title: 'It begins anew',
+      waits: 'the program to begin anew',
       when: noted(slow, 'v2-watch-cleared'),
       camera: { beforeMs: 100, afterMs: 100 },
       text: 'It does what etcd’s documentation tells it to: it reads what the key is now, and watches on from the index at which it was refused.',

@@ -103,7 +103,7 @@ export function openRun(
       page: root.querySelector('.run') ?? root,
       announce: say,
       setStage: (cast, isShown) => stage((made) => made.set(cast, isShown)),
-      compareWith: (other) => compare.with(other),
+      compareWith: (other, name) => compare.with(other, name),
     },
     close: () => {
       detach();

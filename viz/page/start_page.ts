@@ -43,6 +43,16 @@ const brokenRuns = [
   },
 ];
 
+/** What a beginner reads here. It counts towards the five minutes in which one must come to "a majority". */
+export const welcome = () => ({
+  headline: t`Watch machines agree. `,
+  dare: t`Then break them.`,
+  lead: t`Several computers can keep the same data, even if one fails. One program for that is called etcd. detcd simulates it, breaks it, and checks every answer.`,
+  wish: t`I want to understand`,
+  promise: t`How do computers agree? Five short lessons, from zero.`,
+  begin: t`Begin`,
+});
+
 /**
  * What one sees without a trace: what this is, four doors for four people, and everything that can be run here. `pick` asks for a file;
  * `scenarios` are none where nothing can be run. What comes with them is added at the end, so that nothing moves.
@@ -57,6 +67,7 @@ export function startPage(
     { class: 'beside-doors', 'aria-label': t`More to see` },
     h('a', { href: '#gallery' }, t`Known bugs, each in its shortest story`),
   );
+  const { headline, dare, lead } = welcome();
   // What comes after it has words that a beginner does not know.
   const first = h(
     'div',
@@ -65,12 +76,8 @@ export function startPage(
       'div',
       { class: 'headline' },
       logo(),
-      h('h1', {}, t`Watch machines agree. `, h('br', {}), t`Then break them.`),
-      h(
-        'p',
-        { class: 'lead' },
-        t`Several computers can keep the same data, and go on when one of them fails. One program for that is called etcd. detcd runs such programs in a simulation, breaks them on purpose, and checks every answer.`,
-      ),
+      h('h1', {}, headline, h('br', {}), dare),
+      h('p', { class: 'lead' }, lead),
     ),
     mistake === null ? null : errorBox(mistake),
     h('div', { class: 'doors' }, ...doors(pick)),
@@ -125,13 +132,14 @@ function doors(pick: () => void): HTMLElement[] {
       ? h('button', { type: 'button', class: 'door drop takes', onclick: pick }, ...inside)
       : h('a', { class: 'door', href: to }, ...inside);
   };
+  const { wish, promise, begin } = welcome();
   return [
     door(
       '#lesson=agree',
       'M4 6 L16 2 L28 6 L16 10 Z M9 9 V16 C12 19 20 19 23 16 V9 M28 6 V15',
-      t`I want to understand`,
-      t`How do computers agree, even when some of them fail? Five short lessons, from zero.`,
-      t`Begin`,
+      wish,
+      promise,
+      begin,
     ),
     door(
       '#lessons',

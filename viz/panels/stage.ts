@@ -59,8 +59,8 @@ export function filmAfter(
   return aimNs;
 }
 
-/** The last fault, candidacy or election until then, in words. */
-export function newsAt(model: RunModel, atNs: number, plain: Plain | null): string {
+/** The last fault, candidacy or election until then, in words. `isAsking`: not what the checkers have found, nor what a crash does to a disk. */
+export function newsAt(model: RunModel, atNs: number, plain: Plain | null, isAsking = false): string {
   if (plain !== null) {
     for (let event = lowerBound(model.trace.timesNs, atNs + 1) - 1; event >= 0; event--) {
       const news = plain === 'glance' ? everydayNews(model, event) : plainNews(model, event, plain);
@@ -68,14 +68,17 @@ export function newsAt(model: RunModel, atNs: number, plain: Plain | null): stri
     }
     return t`The machines start`;
   }
-  const flag = model.flags.findLast((each) => each.atNs <= atNs);
+  const flag = model.flags.findLast(
+    (each) => each.atNs <= atNs && !(isAsking && (each.kind === 'violation' || each.kind === 'goal')),
+  );
+  const words = isAsking && flag?.short.startsWith('crash ') === true ? flag.short : flag?.words;
   const { campaign, leader } = model.rare.get(-1) ?? {};
   const event = Math.max(
     ...[campaign, leader].map((index) => index?.refs[lowerBound(index.timesNs, atNs + 1) - 1] ?? -1),
   );
   return event > (flag?.event ?? -1)
     ? eventSentence(model, event)
-    : translated(flag?.words ?? later('The machines start.'));
+    : translated(words ?? later('The machines start.'));
 }
 
 /** An event in the words of a beginner; '' for one that is no news. */
@@ -127,11 +130,25 @@ function everydayNews({ trace, info, operations }: RunModel, event: number): str
   return words === undefined ? '' : t`${name} asks them to keep ${words.slice('put '.length)}`;
 }
 
+/** A lesson's question that has no answer yet. */
+interface Asked {
+  readonly stopsBefore?: boolean;
+}
+
+/** Where a lesson's film rests for an event. What a message brings about has the time of its arrival, and is mostly what is asked. */
+export function restNs({ trace }: RunModel, event: number, asked: Asked | undefined): number {
+  return (
+    (trace.timesNs[event] as number) -
+    Number(trace.kinds[event] === Kind.deliver || asked?.stopsBefore === true)
+  );
+}
+
 /** What a lesson puts on the stage. */
 export interface Cast {
   readonly plain: Plain | null;
   /** A second run beside the first, and what the two are called. */
   readonly pair: { readonly second: Session; readonly names: readonly string[] } | null;
+  readonly asked: () => Asked | undefined;
 }
 
 /** Beyond the first lessons a step may span seconds and hundreds of messages. Its film is hurried so that it takes no longer than this. */
@@ -216,6 +233,7 @@ export class Stage {
   });
   private plain: Plain | null = null;
   private pair: Cast['pair'] = null;
+  private asked: Cast['asked'] = () => undefined;
   private readonly pictures = h('div', { class: 'ring-pictures' }, h('figure', {}, this.picture));
   private readonly otherPicture = svg('svg', { 'aria-hidden': 'true' }) as SVGSVGElement;
   private hurry = 1;
@@ -263,7 +281,8 @@ export class Stage {
     new ResizeObserver(() => this.draw()).observe(this.picture);
   }
 
-  set({ plain, pair }: Cast, isWanted: boolean): void {
+  set({ plain, pair, asked }: Cast, isWanted: boolean): void {
+    this.asked = asked;
     this.plain = plain;
     this.pair = pair;
     if (pair !== null) {
@@ -316,7 +335,7 @@ export class Stage {
         endNs,
         palette: palettes[theme.name],
         link: address === null ? null : this.linkTo(address, atNs),
-        newsAt: (ns: number) => newsAt(model, ns, plain),
+        newsAt: (ns: number) => newsAt(model, ns, plain, this.asked() !== undefined),
         after: (ns: number, elapsedMs: number) => filmAfter(model, ns, elapsedMs * speed, plain),
       };
       openSharing(film, this.element);
@@ -340,10 +359,7 @@ export class Stage {
   private get endNs(): number {
     const [{ model, selected }, { window }] = [this.looking, this.session];
     if (!this.isInLesson) return model.durationNs;
-    // What a message brings about has the time of its arrival, and is mostly what is asked.
-    return (
-      (model.trace.timesNs[selected] ?? window.startNs) - Number(model.trace.kinds[selected] === Kind.deliver)
-    );
+    return selected < 0 ? window.startNs : restNs(model, selected, this.asked());
   }
 
   /** To the selected event: in a lesson by playing what leads to it. */
@@ -417,7 +433,7 @@ export class Stage {
         phone: phoneShape(this.otherPicture),
       }).draw();
     }
-    const news = newsAt(looking.model, atNs, plain);
+    const news = newsAt(looking.model, atNs, plain, this.asked() !== undefined);
     if (this.news.textContent !== news) this.news.textContent = news;
     this.clock.textContent = momentText(Math.round(atNs / 1e6) * 1e6);
     Object.assign(this.slider, { max: Math.ceil(this.endNs / 1e6), value: Math.round(atNs / 1e6) });

@@ -2,6 +2,7 @@ import { expect } from 'vitest';
 import {
   endsOf,
   type Lesson,
+  type LessonStep,
   runAddress,
   say,
   type Scene,
@@ -10,6 +11,7 @@ import {
 } from '../../../viz/lessons/lesson.ts';
 import { liveStart } from '../../../viz/live/live_start.ts';
 import { hasEnglish } from '../../../viz/model/translator.ts';
+import { newsAt, restNs } from '../../../viz/panels/stage.ts';
 import { LiveSession } from '../../../viz/worker/live_session.ts';
 import { inChinese } from '../languages.ts';
 import { madeRuns } from './made_runs.ts';
@@ -98,6 +100,48 @@ export function checkLesson(lesson: Lesson): void {
   });
   checkChinese(lesson.end, scenes.at(-1) as Scene);
   checkSentences([lesson.end], known[scenes.length] ?? {}, scenes.at(-1) as Scene);
+}
+
+/** They tell nothing. */
+const small = new Set(
+  'election that then them they there their this what when with have does from will were'.split(' '),
+);
+
+/** Words of four letters or more, by their first four: "commits" is "committed", "pre-votes" is "pre-candidate". */
+const stemsOf = (texts: readonly string[]): string[] =>
+  (
+    texts
+      .join(' ')
+      .toLowerCase()
+      .match(/[a-z-]{4,}/g) ?? []
+  )
+    .filter((word) => !small.has(word))
+    .map((word) => word.slice(0, 4));
+
+/** What stands around an open question (titles, the run's name, what is waited for, the stage's news) has no word that only the answer has. */
+export function checkNoHints(lesson: Lesson): void {
+  const told: string[] = [];
+  walk(lesson, madeRuns(lesson)).forEach((scene, at) => {
+    const step = lesson.steps[at] as LessonStep;
+    const { ask, choices, right } = step.question;
+    const said = (all: readonly Words[]): string[] => all.map((words) => say(words, scene));
+    told.push(...said([step.text, ask]));
+    const [choice = '', answer = ''] = said([choices[right] ?? '', step.answer]);
+    // Of the answer's many words only terms such as "pre-vote".
+    const terms = answer.match(/\w+-\w+/g) ?? [];
+    const known = new Set(stemsOf(told));
+    const secret = new Set(stemsOf([choice, ...terms]).filter((stem) => !known.has(stem)));
+    const news = newsAt(scene.run, restNs(scene.run, scene.at, step), lesson.plain ?? null, true);
+    const runName = lesson.runs.length > 1 ? (lesson.runs[step.run ?? 0]?.name ?? '') : '';
+    const hints = [lesson.title, step.title, step.waits, runName, news].filter((text) =>
+      stemsOf([text]).some((stem) => secret.has(stem)),
+    );
+    const found = scene.run.flags.filter(({ kind }) => kind === 'violation').map(({ words }) => words);
+    expect.soft(found, step.title).not.toContain(news);
+    expect.soft(news, step.title).not.toContain('unsynced');
+    expect.soft(hints, `${step.title}: ${choice}`).toEqual([]);
+    told.push(choice, answer);
+  });
 }
 
 /** At its end a lesson hands over each of its clusters, live, at the very point at which it was left. */

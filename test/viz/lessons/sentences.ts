@@ -36,223 +36,145 @@ const isSameStory = (w: Witness, bug: string): Condition[] => {
 
 const agree: Sentences[] = [
   {
-    'The circles n1, n2 and n3 are three computers, or *machines*.': (w) => w.members.join() === 'n1,n2,n3',
-    'Together they keep one number, called x.': (w) =>
-      w.during('invoke') === 0 && w.before('invoke', / x /) === 1,
-    'The box c1 is a *client*: a program that uses them.': (w) => w.run.clients[0]?.name === 'c1',
-    'It asks one machine: *put* x = 1, which means “store 1 as x”.': (w) => [
+    'The circles are computers, or *machines*.': (w) => w.members.length === 3,
+    'They keep one number, x.': (w) => w.during('invoke') === 0 && w.before('invoke', / x /) === 1,
+    'The box c1 is a *client*: it uses them.': (w) => w.run.clients[0]?.name === 'c1',
+    'It asks one machine to store, or *put*, x = 1.': (w) => [
       w.is(w.at, 'c1 invoke', /^put x = 1 /),
       w.during('requestSend') === 1,
     ],
-    'The dots are *messages*: what one computer sends to another.': general,
-    'Hollow ones are replies.': general,
-    'Messages carry the number to every machine.': (w) =>
+    'The dots are *messages*: they carry x to all three.': (w) =>
       w.inRole('follower').map((name) => w.during(`${name} deliver MsgApp`)),
-    'Now each has its own *copy* of x, so it is not lost if one of them breaks.': (w) =>
-      w.saying(1, w.shown).length === 3,
+    'Each now has its own *copy*.': (w) => w.saying(1, w.shown).length === 3,
   },
   {
-    'The lines are the *network*, on which messages travel.': general,
-    'It can break (red): {} is *cut off* from the other two.': (w, away) => w.cutOff() === away,
-    'It still runs, but their messages to it are lost (red dots).': (w) => [
-      w.role(w.cutOff()) === 'follower',
-      w.during(`${w.cutOff()} drop`),
-      !w.during(`${w.cutOff()} deliver`),
+    'The *network* (the lines) breaks: {} is cut off from the others.': (w, away) => [
+      w.cutOff() === away,
+      !w.during(`${away} deliver`),
     ],
-    'Now c1 asks: put x = 2.': (w) => w.is(w.at, 'c1 invoke', /^put x = 2 /),
-    'Two copies say 2, and c1 has heard “done”.': (w) => [
+    'Now c1 puts x = 2.': (w) => w.is(w.at, 'c1 invoke', /^put x = 2 /),
+    'Two copies say 2, and c1 hears “done”.': (w) => [
       w.saying(2, w.shown).length === 2,
       w.during('c1 return ok'),
     ],
-    'But {} still says 1, and does not know that this is old.': (w, away) => [
-      w.saying(1, w.shown).join() === away,
-      !w.during(`${away} deliver`),
-    ],
+    'But {} still says 1.': (w, away) => w.saying(1, w.shown).join() === away,
   },
   {
-    'A second client, c2, can still reach {}.': (w, away) => [
+    'c2 asks {}: *get* x, quickly.': (w, away) => [
       w.cutOff() === away,
+      w.is(w.at, 'c2 invoke', /^range x/),
       w.during(`${away} requestDeliver from=c2`),
     ],
-    'It asks: *get* x, which means “tell me x”.': (w) => w.is(w.at, 'c2 invoke', /^range x/),
-    'It adds: “quickly, do not ask the others”.': (w) => [
+    'That means: “tell me x, without asking the others”.': (w) => [
       w.is(w.at, 'invoke', /serializable/),
       !w.during('send MsgReadIndex'),
     ],
-    'c1 knows that x is 2, and c2 believes that it is 1.': (w) => [
+    'c1 has stored 2, but c2 hears 1.': (w) => [
       w.before('c1 return ok', /^put x = 2 /),
       w.is(w.shown, 'c2 return ok', /-> x = 1$/),
     ],
-    'If x is the number of free seats on a plane, somebody now has a problem.': general,
+    'If x counts free seats on a plane, that is a problem.': general,
   },
   {
-    'c2 asks {} again, this time in the usual way.': (w, away) => [
-      w.is(w.at, `c2 invoke via=${away}`, /^get x /),
-      w.before(`c2 return via=${away}`),
-    ],
-    'Now the machine may only say what the machines *agree* on: the newest number that they have stored together.':
-      general,
-    '{} cannot reach the others, so it cannot know if its copy is the newest.': (w, away) => [
-      w.cutOff(w.shown) === away,
-      !w.during(`deliver from=${away}`),
-    ],
-    'It tells no number, and c2 gives up.': (w) => w.is(w.shown, 'c2 return', /no answer/),
-    'That is not nice, but it is not wrong.': passed,
-  },
-  {
-    'Copies keep a number safe, but copies can differ.': general,
-    'Machines that agree act like one machine: a client hears the newest number, or nothing.': general,
+    'Copies can differ.': general,
+    'So machines must *agree*: a client hears the newest number, or nothing.': general,
   },
 ];
 
 const oneDies: Sentences[] = [
   {
-    'It always agrees with itself.': general,
-    'This one has stored x = 1.': (w) => [w.members.length === 1, w.saying(1).length],
-    'Then it *dies*: it stops at once, as when the power fails.': (w) => [
-      w.last('crash') > w.last('return ok'),
-      w.role('n1') === 'down',
-    ],
-    'c1 asks: get x.': (w) => w.is(w.at, 'c1 invoke', /^get x /),
-    'Nobody is there to answer.': (w) => [w.role('n1', w.shown) === 'down', !w.during('return ok')],
-    'Every client has to wait until somebody repairs this one machine.': general,
-  },
-  {
-    'The same with three machines.': (w) => w.members.length === 3,
-    'All have x = 1, and {} dies.': (w, dead) => [
-      w.saying(1, w.last('crash')).length === 3,
-      w.inRole('down').join() === dead,
-    ],
-    'c1 asks one of the others: put x = 2.': (w) => [
-      w.is(w.at, 'c1 invoke', /^put x = 2 /),
-      w.role(w.via(w.at)) !== 'down',
-    ],
-    'Two of three are enough.': (w) => [
+    '{} *dies*: it stops, as when the power fails.': (w, dead) => w.inRole('down').join() === dead,
+    'c1 puts x = 2.': (w) => w.is(w.at, 'c1 invoke', /^put x = 2 /),
+    'Two of three are enough: c1 hears “done”.': (w) => [
+      w.members.length === 3,
       w.saying(2, w.shown).length === 2,
       w.inRole('down', w.shown).length === 1,
-    ],
-    'c1 hears “done”, and does not even notice that a machine is dead.': (w) => [
       w.during('c1 return ok'),
-      w.during('c1 requestSend') === 1,
     ],
   },
   {
-    '{} starts again.': (w, back) => [w.is(w.at, `${back} boot`), w.before(`${back} crash`)],
-    'It has kept its old copy, x = 1.': (w) => w.saying(1).join() === w.who(w.at),
+    '{} starts again with its old copy, x = 1.': (w, back) => [
+      w.last(`${back} boot`) > w.last(`${back} crash`),
+      w.before(`${back} crash`),
+      w.saying(1).join() === back,
+    ],
     '{} is sent what it has missed.': (w, back) => [
       w.during(`${back} deliver MsgApp`),
       w.saying(2, w.shown).includes(back),
     ],
-    'No client had to ask for that: the machines repair the copy themselves.': (w) => !w.during('invoke'),
   },
-  {
-    'Three machines go on when one of them dies.': general,
-    'When it is back, it gets what it has missed.': general,
-  },
+  { 'With three machines, one may die.': general },
 ];
 
 const leader: Sentences[] = [
   {
-    'If two clients put at the same time, one machine must decide which comes first: the *leader*.': general,
-    'The others are its *followers*.': general,
-    'At the start there is no leader.': (w) => !w.before('role leader'),
-    'Each machine waits for a random time: the arc around it is its *timer*.': general,
-    'The timer of {} ends first.': (w, first) => [w.who(w.at) === first, w.before('role candidate') === 1],
-    'It becomes a *candidate*: it wants to lead.': (w) => w.is(w.at, 'role candidate'),
-    '{} asks each machine for its *vote*: a yes or a no.': (w, first) =>
-      w.during(`${first} send MsgVote`) === 2,
-    'This is an *election*.': general,
-    'Its own yes and one more are two of three, and it leads.': (w) => [
+    'One machine decides the order of changes: the *leader*.': general,
+    'The others are *followers*.': general,
+    'To find a leader, each starts a *timer* of random length (the arc).': (w) => !w.before('role leader'),
+    'The timer of {} ends first: it becomes a *candidate*.': (w, first) => [
+      w.is(w.at, `${first} role candidate`),
+      w.before('role candidate') === 1,
+    ],
+    'It asks for *votes*: this is an *election*.': (w) => w.during(`${w.who(w.at)} send MsgVote`) === 2,
+    'With two of three, its own included, {} leads.': (w, first) => [
       w.during('deliver MsgVoteResp') === 1,
-      w.leader(w.shown) === w.who(w.at),
+      w.leader(w.shown) === first,
     ],
   },
   {
-    'c1 does not know who leads.': (w) => w.via(w.at) !== w.leader(),
-    'It asks {}, a follower: put x = 1.': (w, asked) => [
-      w.is(w.at, `c1 invoke via=${asked}`, /^put x = 1 /),
-      w.role(asked) === 'follower',
-    ],
-    'The follower passes it on, and the leader sends it to all.': (w) => [
-      w.during(`${w.via(w.at)} send MsgProp to=${w.leader()}`),
-      w.during(`${w.leader()} send MsgApp entries=1`) === 2,
-    ],
-    'So every machine gets the same changes in the same order.': general,
-  },
-  {
-    'Ten times a second the leader says “I am here”.': (w) =>
-      w.all(`${w.who(w.at)} send MsgHeartbeat`).filter((each) => within(w.ms(each, w.at), 0, 999.9))
-        .length ===
-      2 * 10,
-    'These messages, the small grey dots, are *heartbeats*.': general,
-    'Each one sets a follower’s timer back to zero.': general,
+    'The leader keeps saying “I am here”.': (w) => w.before(`${w.who(w.at)} send MsgHeartbeat`) > 20,
+    'Each such *heartbeat* (grey dots) restarts the timers.': general,
     'Now {}, the leader, dies.': (w, dead) => [w.is(w.at, `${dead} crash`), w.leader(w.at - 2) === dead],
-    'No heartbeat comes, so the timers run on.': (w) => !w.during('send MsgHeartbeat'),
-    'The timer of {} ends first, and there is a new election.': (w, first) => [
-      w.who(w.next('role candidate')) === first,
-      w.during(`${first} send MsgVote`),
+    'No heartbeat comes, so a timer ends.': (w) => [
+      !w.during('send MsgHeartbeat'),
+      w.during('role candidate'),
     ],
-    'After about a second there is a leader again.': (w) => [
-      w.is(w.shown, 'role leader'),
-      within(w.ms(), 800, 1400),
+    '{} wins a new election.': (w, next) => [
+      w.during(`${next} send MsgVote`),
+      w.is(w.shown, `${next} role leader`),
     ],
-    'No person had to help.': (w) => !w.during('intervene'),
   },
-  {
-    'One leader puts all changes in order.': general,
-    'When its heartbeats stop, the others choose a new one.': general,
-  },
+  { 'When a leader is silent, the others choose a new one.': general },
 ];
 
 const term: Sentences[] = [
   {
-    'Every election has a number, and its winner leads under that number: its *term*.': general,
-    'Counting starts at 2 here.': (w) => w.is(w.next('role candidate', undefined, -1), 'role term=2'),
+    'Each election has a number: its *term*.': general,
     '{} leads in term 2.': (w, old) => [w.leader() === old, w.term(old) === 2],
-    'Now it is cut off, and *paused*: it is not dead, but it stands still, like a laptop that was closed.': (
-      w,
-    ) => [w.cutOff() === w.leader(), w.role(w.leader()) === 'paused'],
-    'The others will choose a new leader.': (w) => [
-      w.is(w.shown, 'role leader'),
-      w.who(w.shown) !== w.who(w.at),
+    'Now it is cut off and *paused*, like a closed laptop.': (w) => [
+      w.cutOff() === w.leader(),
+      w.role(w.leader()) === 'paused',
     ],
-    'A candidate always counts one up.': general,
-    '{} leads in term 3, and has a new colour.': (w, next) => w.is(w.shown, `${next} role leader term=3`),
-    '{} has seen nothing of this.': (w, old) => [!w.during(`${old} deliver`), w.term(old, w.shown) === 2],
+    'A candidate counts one up: {} leads in term 3.': (w, next) => [
+      w.term(next) === 2,
+      w.is(w.shown, `${next} role leader term=3`),
+    ],
+    '{} knows nothing of it.': (w, old) => [!w.during(`${old} deliver`), w.term(old, w.shown) === 2],
   },
   {
-    '{} goes on, and believes that it still leads.': (w, old) => [
+    '{} is back, and believes that it still leads.': (w, old) => [
       w.before(`${old} resume`),
+      w.is(w.at, 'intervene', heal),
       w.role(old) === 'leader',
     ],
     'But {} leads, too.': (w, next) => [w.leader() === next, w.inRole('leader').length === 2],
-    'Now the network is whole again.': (w) => w.is(w.at, 'intervene', heal),
-    'Every message between them carries the term of its sender.': (w) =>
-      w
-        .all('send', undefined, w.at, w.shown)
-        .map((each) => w.arg(each, 'term') === w.term(w.who(each), w.ms(each) === 0 ? w.shown : each)),
-    'The higher term is the newer one.': general,
-    '{} sees a 3 in a message, knows that its own time is over, and becomes a follower.': (w, old) => [
+    '{} sees term 3 in a message, and becomes a follower.': (w, old) => [
       w.during(`send to=${old} term=3`),
       w.is(w.shown, `${old} role follower term=3`),
     ],
   },
-  {
-    'A term tells an old leader from a new one.': general,
-    'Whoever sees a higher term gives way.': general,
-  },
+  { 'Whoever sees a higher term gives way.': general },
 ];
 
 const majority: Sentences[] = [
   {
-    'Now there are five machines, and two of them die.': (w) => [
+    'Now there are five machines, and two die.': (w) => [
       w.members.length === 5,
       w.inRole('down').length === 2,
     ],
-    'c1 asks the leader: put x = 1.': (w) => w.is(w.at, `c1 invoke via=${w.leader()}`, /^put x = 1 /),
+    'c1 puts x = 1.': (w) => w.is(w.at, 'c1 invoke', /^put x = 1 /),
     'A change counts when more than half of all machines have it.': general,
     'That is a *majority*: two of three, or three of five.': general,
-    'An election needs a majority, too.': general,
   },
   {
     'All five are back.': (w) => w.saying(1).length === 5 && w.inRole('down').length === 0,
@@ -268,7 +190,8 @@ const majority: Sentences[] = [
       !w.during(`${w.leader()} commit`),
       w.during('c1 return unknown'),
     ],
-    'The other three are a majority: they have chosen {} as their leader.': (w, next) => [
+    'An election needs a majority, too.': general,
+    'The other three are one: they have chosen {} as their leader.': (w, next) => [
       w.leader(w.shown) === next,
       !w.cutOff().includes(next),
     ],
