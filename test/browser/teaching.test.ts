@@ -101,6 +101,13 @@ describePage('for those who teach', (stage) => {
     await page.close();
   });
 
+  it('a beginner’s lesson in a frame has no logs left on its stage', async () => {
+    const { page } = await stage.browser.open(`${stage.home}#lesson=leader&embed`, still);
+    await page.locator('.ring-news', { hasText: 'becomes leader' }).waitFor();
+    expect(await page.locator('.ring-logs rect').count()).toBe(0);
+    await page.close();
+  });
+
   it('a moment is saved as SVG and PNG, and a passage as a GIF that ends with the same picture', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#lesson=leader&shown&theme=dark`, still);
     await page.getByRole('button', { name: /^Share/ }).click();

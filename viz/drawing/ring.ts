@@ -549,7 +549,8 @@ export class Ring {
 
   private drawLogs(): void {
     const { model, palette, plan } = this;
-    if (plan.logs === null) return;
+    // A lesson may take them from a stage that was drawn already.
+    if (plan.logs === null) return void this.root.selectAll('g.ring-logs rect').remove();
     const { at: logsAt, pitch } = plan.logs;
     const [width, height] = [pitch.x - 8, (pitch.y * 6) / 7];
     const { first, logs } = this.logsInSight();

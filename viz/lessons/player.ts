@@ -323,15 +323,7 @@ class LessonPanel {
       this.choice(say(question.choices[at] ?? '', scene), at, letter, question.right, place),
     );
     return [
-      runName === undefined
-        ? null
-        : h(
-            'p',
-            { class: 'lesson-run' },
-            /^with(out)? /.test(runName)
-              ? t`The run ${translated(runName)}`
-              : t`The run that ${translated(runName)}`,
-          ),
+      runName === undefined ? null : h('p', { class: 'lesson-run' }, t`The run ${translated(runName)}`),
       h('h3', {}, translated(step.title)),
       place.arrived
         ? h('p', {}, ...withNewWords(say(step.text, scene)))
@@ -409,7 +401,7 @@ class LessonPanel {
           'a',
           { class: 'lesson-live primary', href: runAddress(run, this.ends[at] ?? 0) },
           lesson.runs.length > 1
-            ? t`Go on from here, live: the cluster that ${verb(run.name)}`
+            ? t`Go on from here, live: the cluster ${translated(run.name)}`
             : t`Go on from here, live`,
         ),
       ),
@@ -448,11 +440,6 @@ class LessonPanel {
       ),
     ];
   }
-}
-
-/** "is without PreVote", "answers by itself": a run's name after "that". */
-function verb(name: string): string {
-  return /^with(out)? /.test(name) ? t`is ${translated(name)}` : translated(name);
 }
 
 function progress(lesson: Lesson, now: number, goTo: (step: number) => void): HTMLElement {

@@ -189,8 +189,8 @@ export const v2Watch: Lesson = {
   title: 'A watch that was away: v2 and v3',
   summary: 'Why etcd’s old API could not promise what the new one does.',
   runs: [
-    { name: 'watches by v2', scenario: 'v2-watches', seed: '5' },
-    { name: 'watches by v3', scenario: 'lesson-v2-watch', seed: '1' },
+    { name: 'with v2', scenario: 'v2-watches', seed: '5' },
+    { name: 'with v3', scenario: 'lesson-v2-watch', seed: '1' },
   ],
   steps: [
     {

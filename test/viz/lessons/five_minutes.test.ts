@@ -4,7 +4,7 @@
  *     reading    200 English words a minute, or 300 Chinese characters (a name or a number is one; punctuation is none)
  *     films      each to its end, before the question and after it, and nobody reads meanwhile but the stage's own words
  *     clicks     2 s each: the door, a choice, "Next"
- *     loading    1 s for the start page and for each lesson
+ *     loading    2.5 s for the start page and for each lesson, as on one busy core
  *
  * Read are the start page's headline, its lead and the beginner's door; of the lessons every title, text, question, choice, answer and end.
  */
@@ -18,7 +18,7 @@ import { inChinese } from '../languages.ts';
 import { madeRuns } from './made_runs.ts';
 
 const perMinute = { en: 200, zh: 300 };
-const [clickSeconds, loadSeconds, frameMs] = [2, 1, 1000 / 60];
+const [clickSeconds, loadSeconds, frameMs] = [2, 2.5, 1000 / 60];
 
 const unitsOf = (text: string): number => text.match(/\p{Script=Han}|[\w’]+/gu)?.length ?? 0;
 
