@@ -350,8 +350,9 @@ export function untruthOf(raft: Raft, message: Message): string | null {
   const { type, from, to, term } = message;
   const last = lastIndex(raft.raftLog);
   if (to !== raft.id) return 'it is for another member';
-  if (from === raft.id || from === noNode) return 'it comes from nobody else';
   const hasTerm = type !== MessageType.prop && type !== MessageType.readIndex;
+  // What it has passed on to a leader that was deposed may come back under its own name.
+  if (from === noNode || (from === raft.id && hasTerm)) return 'it comes from nobody else';
   if (hasTerm !== term > 0) return `term ${term} in a message of type ${messageTypeName(type)}`;
   if (term > raft.term + termStepMax) return `term ${term}, which no election can have reached`;
   if (type === MessageType.app) return untruthOfPlaces(message);

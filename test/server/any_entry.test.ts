@@ -169,4 +169,7 @@ it('what nobody could read comes into no log and no snapshot', () => {
   }
   expect(member.untruthOf(makeSnap(to, from, term, snapshot(toBytes(junk))))).toContain('nobody can read');
   expect(member.untruthOf(makeSnap(to, from, term, snapshot(saved)))).toBeNull();
+  // Its own proposal, which a deposed leader has passed back.
+  expect(member.untruthOf(makeProp(to, to, [makeEntry(0, 0)]))).toBeNull();
+  expect(member.untruthOf(makeApp(to, to, term, term, 98, [], 0))).toBe('it comes from nobody else');
 });
