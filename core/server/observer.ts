@@ -1,4 +1,4 @@
-import type { Entry } from '../raft/entry.ts';
+import type { ConfState, Entry } from '../raft/entry.ts';
 import type { Configuration } from '../raft/membership.ts';
 import type { ClusterMember } from './state.ts';
 
@@ -13,8 +13,8 @@ export interface MemberObserver {
   onApply(entry: Entry, revision: number, digest: number): void;
   /** A client is being told that its write, the entry (index, term), succeeded. */
   onWriteAcknowledged(index: number, term: number): void;
-  /** A snapshot of the state after the entry (index, term) is durable, and the log may begin after it. */
-  onSnapshotSaved(index: number, term: number): void;
+  /** A snapshot of the state after the entry (index, term), which names these members, is durable, and the log may begin after it. */
+  onSnapshotSaved(index: number, term: number, confState: ConfState): void;
   /** A snapshot from the leader has replaced the state; `revision` and `digest` are the store's now. */
   onSnapshotInstalled(index: number, term: number, revision: number, digest: number): void;
   /**

@@ -92,7 +92,7 @@ export class SnapshotMaker {
   onSynced(token: Token, compactable: boolean): void {
     const { making, parts } = this;
     if (token !== this.token || making === null) return;
-    const { index, term } = making.metadata;
+    const { index, term, confState } = making.metadata;
     this.token = parts.tokens.next(Owner.snapshot);
     if (this.stage === 'backend') {
       this.stage = 'file';
@@ -114,7 +114,7 @@ export class SnapshotMaker {
       parts.wal.release(index);
       parts.snapshotter.release(index);
       parts.snapDbs.release(index);
-      parts.observer?.onSnapshotSaved(index, term);
+      parts.observer?.onSnapshotSaved(index, term, confState);
       if (compactable) this.compact(index);
     }
   }

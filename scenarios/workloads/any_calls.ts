@@ -8,6 +8,7 @@
  * answers are judged by what every history is held to (sim/checkers).
  */
 import { type ClientRequest, isAuthRequest, type RequestKind, requestKinds } from '../../core/api/rpcs.ts';
+import type { ByteString } from '../../core/base/bytes.ts';
 import type { WatchHandle } from '../../core/client/api.ts';
 import { bytes } from '../../core/client/keys.ts';
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
@@ -15,11 +16,14 @@ import type { LeaseId } from '../../core/store/mvcc/revision.ts';
 import { revisionOf } from '../../sim/checkers/history/etcd_history.ts';
 import { anyClientRequest, type AnyRequestOptions, anyWatchRequest } from '../../sim/etcd/any_request.ts';
 import type { Workload } from '../../sim/etcd/scenario.ts';
+import type { RandomStream } from '../../sim/world/random.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { pickWeighted, Traffic, type TrafficOptions, type Weights } from './traffic.ts';
 
+type Mix = Weights<RequestKind | 'watch' | 'auth'>;
+
 /** Not among them: what stops members or shuts others out (members, alarms, auth as a whole), and what every story may not bear. */
-const mix: Weights<RequestKind | 'watch' | 'auth'> = {
+const everything: Mix = {
   put: 20,
   range: 22,
   txn: 16,
@@ -36,6 +40,15 @@ const mix: Weights<RequestKind | 'watch' | 'auth'> = {
   watch: 10,
   auth: 9,
 };
+
+/**
+ * Who does everything has little of anything. Some clients do one thing, and come to have dozens of watches or leases: only then have a member's tree
+ * of ranges and its heap of times levels (Groce et al. 2012, Swarm Testing).
+ */
+const manyWatches: Mix = { watch: 3, put: 1 };
+const manyLeases: Mix = { lease_grant: 5, lease_revoke: 2, put: 1 };
+const mixes = [manyWatches, manyLeases, ...Array.from({ length: 8 }, () => everything)];
+const manyMax = 24;
 
 /** What gives rights comes more often than what takes them, so that some add up. */
 const givingKinds: readonly RequestKind[] = [
@@ -70,15 +83,16 @@ export function amongAnyCalls(options: TrafficOptions, workload: Workload): Work
 class AnyCalls extends Traffic {
   private compacted = 0;
   private readonly watches: WatchHandle[] = [];
-  /** Some keep many: the tree in which a member finds them has levels only then. */
-  private readonly watchesMax = this.random.fork('watches').pick([3, 3, 16]);
+  private readonly mix = this.random.fork('mix').pick(mixes);
+  private readonly watchesMax =
+    this.mix === manyWatches ? manyMax : this.random.fork('watches').pick([3, 3, 16]);
   private leases = 0;
   /** The last lease that it was granted, and when that ends unless it is renewed. */
   private lease: { readonly id: LeaseId; endNs: number } | null = null;
   private readonly values = [bytes('0'), bytes('1')];
 
   protected *next(): Script {
-    const drawn = pickWeighted(this.random, mix);
+    const drawn = pickWeighted(this.random, this.mix);
     if (drawn === 'watch') yield* this.watch();
     else yield* this.ask(drawn === 'auth' ? this.random.pick(authKinds) : drawn);
   }
@@ -119,6 +133,10 @@ class AnyCalls extends Traffic {
     const { random, client } = this;
     if (request.kind === 'lease_keep_alive' && this.lease !== null && random.chance(3, 4))
       return { kind: 'lease_keep_alive', lease_keep_alive: { ID: this.lease.id } };
+    if (request.kind === 'lease_revoke' && this.mix === manyLeases) {
+      const nth = Math.max(1, this.leases - random.below(manyMax));
+      return { kind: 'lease_revoke', lease_revoke: { ID: BigInt(client.number * leasesPerClient + nth) } };
+    }
     if (request.kind !== 'lease_grant') return request;
     const TTL = random.between(1, ttlSecondsMax);
     if (random.chance(1, 8)) return { kind: 'lease_grant', lease_grant: { ...request.lease_grant, TTL } };
@@ -145,7 +163,8 @@ class AnyCalls extends Traffic {
       // Some begin when much more has happened: until then they hear nothing, wherever they go on.
       const isLater = random.chance(1, 4);
       const start = isLater ? { start_revision: this.lastRevision + random.between(5, 100) } : {};
-      watches.push(yield* etcd.watch({ ...create, ...start }));
+      const range = this.mix === manyWatches ? someRange(random) : {};
+      watches.push(yield* etcd.watch({ ...create, ...start, ...range }));
       return;
     }
     if (watches.length === 0) return;
@@ -159,4 +178,11 @@ class AnyCalls extends Traffic {
     yield* watch.cancel();
     watches.splice(at, 1);
   }
+}
+
+/** One of many that differ, and that hold some of the keys from a to f. */
+function someRange(random: RandomStream): { key: ByteString; range_end: ByteString } {
+  const low = random.below(6);
+  const bound = (at: number): ByteString => bytes('abcdefg'.charAt(at) + random.pick(['', '0', '1']));
+  return { key: bound(low), range_end: bound(random.between(low + 1, 6)) };
 }

@@ -3,21 +3,25 @@
  * says nothing false, and what a member tells about itself no other answer contradicts. So these are held against the member, as they leave it:
  *
  *     n2 is a voter, and answers "rpc not supported for learner"        broken: refusals have a reason
+ *     n2 is a learner, and takes a put                                  broken: the same, the other way round
  *     n2's backend has the leases 7 and 9, and it lists 7               broken: members tell what they hold
  *
- * A refusal that is not in the table here is not judged: a timeout, for one, may always be needed.
+ * A refusal that is not in the table here is not judged.
  */
 import { type ErrorResponse, errors } from '../../core/api/errors.ts';
+import type { RequestOp } from '../../core/api/kv.ts';
+import type { StatusResponse } from '../../core/api/maintenance.ts';
 import type { ClientRequest, ClientResponse } from '../../core/api/rpcs.ts';
 import { type ByteString, compareStrings, fromText, toText } from '../../core/base/bytes.ts';
-import { nsPerSecond, v2TreeBytesMax } from '../../core/limits.ts';
+import { nsPerMs, nsPerSecond, v2TreeBytesMax } from '../../core/limits.ts';
 import type { Random } from '../../core/ports.ts';
 import { growthBytes } from '../../core/server/apply.ts';
 import type { MemberConfig } from '../../core/server/config.ts';
 import type { Member } from '../../core/server/member.ts';
-import type { MemberState } from '../../core/server/state.ts';
+import type { ClusterMember, MemberState } from '../../core/server/state.ts';
 import type { AuthAnswer } from '../../core/store/auth/errors.ts';
 import { type AuthInfo, SimpleTokens, type TokenGrant } from '../../core/store/auth/tokens.ts';
+import { inRange } from '../checkers/history/etcd_history.ts';
 import type { Guarantee } from '../checkers/linearizability/report.ts';
 import { storedLeases } from './audit.ts';
 
@@ -25,7 +29,7 @@ export const answerGuarantees = {
   neededRefusals: {
     name: 'refusals have a reason',
     guarantee:
-      'A member refuses as a learner, for an alarm, for want of space, for its backlog, or for a token that is over, only when that is so (etcd API: errors).',
+      'A member refuses a request, a token or a message of its peers only for a reason that holds, and does not take what it must refuse (etcd API: errors).',
   },
   ownState: {
     name: 'members tell what they hold',
@@ -42,9 +46,16 @@ export interface Answering {
   readonly member: Member;
   readonly state: MemberState;
   readonly config: MemberConfig;
+  /** Since the request came; Infinity if the member can't tell the time. */
+  readonly waitedNs: number;
+  readonly isRemoved: boolean;
 }
 
 type Reason = (at: Answering, request: ClientRequest) => boolean;
+
+const isLate: Reason = ({ config, waitedNs }, { kind }) =>
+  // A promotion is given up as soon as the leader can't be reached.
+  kind === 'member_promote' || waitedNs >= config.requestTimeoutMs * nsPerMs;
 
 /** What must be so for each refusal. */
 const reasons = new Map<ErrorResponse, Reason>([
@@ -71,7 +82,58 @@ const reasons = new Map<ErrorResponse, Reason>([
   ],
   // Of a promotion it may be another member's answer.
   [errors.notLeader, ({ member }, { kind }) => kind !== 'move_leader' || member.role !== 'leader'],
+  [errors.noLeader, ({ member }) => member.leader === 0],
+  [errors.stopped, ({ member, isRemoved }) => member.isStopping || isRemoved],
+  [errors.timeout, isLate],
+  [errors.timeoutLeaderFailure, isLate],
+  [errors.timeoutConnectionLost, isLate],
+  [errors.duplicateKey, (_, request) => request.kind === 'txn' && writesTwice([request])],
+  [errors.tooManyLearners, ({ state }) => state.membership.list().some(({ isLearner }) => isLearner)],
+  [
+    errors.memberNotFound,
+    ({ state }, request) =>
+      request.kind !== 'member_remove' || memberOf(state, request.member_remove.ID) === undefined,
+  ],
+  [
+    errors.badLeaderTransferee,
+    ({ state }, request) =>
+      request.kind === 'move_leader' && memberOf(state, request.move_leader.targetID)?.isLearner !== false,
+  ],
 ]);
+
+/** What a member that is asked now must refuse it with, unless it has another reason; null: it may take it. */
+export function dueRefusal(at: Answering, request: ClientRequest): ErrorResponse | null {
+  const holds = (refusal: ErrorResponse): boolean => reasons.get(refusal)?.(at, request) === true;
+  const { alarms, auth } = at.state;
+  // A request may wait for its token, and an alarm is looked at when it is committed.
+  if (!auth.enabled && !alarms.has('NOSPACE') && holds(errors.noSpace)) return errors.noSpace;
+  return alwaysDue.find(holds) ?? null;
+}
+
+const alwaysDue = [errors.notCapable, errors.notSupportedForLearner, errors.duplicateKey];
+
+function memberOf({ membership, ids }: MemberState, ID: bigint): ClusterMember | undefined {
+  return membership.list().find(({ id }) => ids.foreign(id) === ID);
+}
+
+/** Whether one way through these operations puts a key that it also puts or deletes elsewhere: by the definition, pair by pair. */
+function writesTwice(operations: readonly RequestOp[]): boolean {
+  const writesOf = (op: RequestOp): RequestOp[] =>
+    op.kind === 'txn' ? [...op.txn.success, ...op.txn.failure].flatMap(writesOf) : [op];
+  const hits = (put: RequestOp, other: RequestOp): boolean =>
+    put.kind === 'put' &&
+    (other.kind === 'delete_range'
+      ? inRange(put.put.key, other.delete_range.key, other.delete_range.range_end)
+      : other.kind === 'put' && other.put.key === put.put.key);
+  const before: RequestOp[] = [];
+  return operations.some((op) => {
+    if (op.kind === 'txn' && (writesTwice(op.txn.success) || writesTwice(op.txn.failure))) return true;
+    const writes = operations.length === 1 ? [] : writesOf(op);
+    if (writes.some((one) => before.some((other) => hits(one, other) || hits(other, one)))) return true;
+    before.push(...writes);
+    return false;
+  });
+}
 
 /** Below these sizes the v2 store has room, whatever else waits to be written. */
 const smallV2RequestBytes = 1000;
@@ -103,15 +165,63 @@ export class Answers {
         memberText(ID, toText(name), isLearner, [...peerURLs, ...clientURLs].map(toText)),
       );
       this.onTold(id, 'members', listText(told), listText(knownMembers(at.state)));
-    } else if (request.kind === 'move_leader') {
-      const { ids } = at.state;
-      this.onTold(id, 'leader', `${request.move_leader.targetID}`, `${ids.foreign(at.member.leader)}`);
-    } else if (response.kind === 'status') {
-      const { raftTerm, raftIndex, raftAppliedIndex } = response.status;
-      const { term, commitIndex, appliedIndex } = at.member;
-      const told = [raftTerm, raftIndex, raftAppliedIndex].join(', ');
-      this.onTold(id, 'term, commit and applied index', told, [term, commitIndex, appliedIndex].join(', '));
+    } else if (response.kind === 'status') this.onStatus(at, response.status);
+    else this.onDone(at, request, response);
+  }
+
+  private onStatus({ member, state, config }: Answering, status: StatusResponse): void {
+    const { raftTerm, raftIndex, raftAppliedIndex, leader, isLearner, errors: troubles } = status;
+    const told = [raftTerm, raftIndex, raftAppliedIndex, leader, isLearner, troubles.length];
+    const held = [
+      ...[member.term, member.commitIndex, member.appliedIndex],
+      member.leader === 0 ? 0 : state.ids.foreign(member.leader),
+      state.membership.get(config.id)?.isLearner === true,
+      state.alarms.list('NONE').length + Number(member.leader === 0),
+    ];
+    const what = 'term, commit and applied index, leader, being a learner, and count of errors';
+    this.onTold(config.id, what, told.join(', '), held.join(', '));
+  }
+
+  /** What it says it has done, it has. */
+  private onDone(
+    { member, state, config }: Answering,
+    request: ClientRequest,
+    response: ClientResponse,
+  ): void {
+    const partOf = (each: { readonly isLearner?: boolean } | undefined): string =>
+      each === undefined ? 'no member' : each.isLearner === true ? 'a learner' : 'a voter';
+    const changed = (ID: bigint, part: string): void =>
+      this.onTold(config.id, `member ${ID}`, part, partOf(memberOf(state, ID)));
+    if (request.kind === 'move_leader')
+      this.onTold(
+        config.id,
+        'leader',
+        `${request.move_leader.targetID}`,
+        `${state.ids.foreign(member.leader)}`,
+      );
+    else if (request.kind === 'member_add' && response.kind === 'member_add')
+      changed(response.member_add.member.ID, partOf(request.member_add));
+    else if (request.kind === 'member_remove') changed(request.member_remove.ID, partOf(undefined));
+    else if (request.kind === 'lease_grant' && response.kind === 'lease_grant') {
+      // One and a half elections at least (etcd: minTTL).
+      const leastSeconds = Math.ceil((1.5 * config.electionTicks * config.heartbeatIntervalMs) / 1000);
+      const owed = Math.max(request.lease_grant.TTL, leastSeconds);
+      this.onTold(config.id, 'time to live', `${response.lease_grant.TTL}`, `${owed}`);
     }
+  }
+
+  /** It has not refused at once what `dueRefusal` names. */
+  onTaken(member: number, what: string, { message }: ErrorResponse): void {
+    const sentence = `${this.nameOf(member)} takes a ${what.replaceAll('_', ' ')} that it must refuse with "${message}"`;
+    this.tell('neededRefusals', sentence, [member]);
+  }
+
+  /** It has closed a watch stream with these words. */
+  onStreamRefused(at: Answering, message: string): void {
+    // It has the reasons of any request that learners don't serve.
+    const like = { kind: 'lease_leases', lease_leases: {} } as const;
+    for (const [refusal, reason] of reasons)
+      if (refusal.message === message) this.onRefusal(at.config.id, 'watch', message, reason(at, like));
   }
 
   /** `bytes`: of the request's path and value. */
@@ -173,14 +283,14 @@ function knownMembers({ membership, ids }: MemberState): string[] {
 /** A process' tokens, and beside them a book of those that must still be good: given out here, used in time, and ended by nobody. */
 export class BookedTokens extends SimpleTokens {
   private readonly lastsNs: number;
-  private readonly onUnknown: (isOver: boolean) => void;
+  private readonly onAsked: (isKnown: boolean, isOver: boolean) => void;
   private readonly book = new Map<ByteString, { readonly username: ByteString; usedNs: number }>();
 
-  /** `onUnknown` is told of each token that the member does not know. */
-  constructor(random: Random, ttlSeconds: number, onUnknown: (isOver: boolean) => void) {
+  /** `onAsked` is told of each token whether the member knows it, and what the book says. */
+  constructor(random: Random, ttlSeconds: number, onAsked: (isKnown: boolean, isOver: boolean) => void) {
     super(random, ttlSeconds);
     this.lastsNs = ttlSeconds * nsPerSecond;
-    this.onUnknown = onUnknown;
+    this.onAsked = onAsked;
   }
 
   override assign(grant: TokenGrant): AuthAnswer<ByteString> {
@@ -193,8 +303,8 @@ export class BookedTokens extends SimpleTokens {
   override info(token: ByteString, revision: number, nowNs: number): AuthInfo | null {
     const info = super.info(token, revision, nowNs);
     const booked = this.book.get(token);
-    if (info === null) this.onUnknown(booked === undefined || nowNs - booked.usedNs >= this.lastsNs);
-    else if (booked !== undefined) booked.usedNs = nowNs;
+    this.onAsked(info !== null, booked === undefined || nowNs - booked.usedNs >= this.lastsNs);
+    if (info !== null && booked !== undefined) booked.usedNs = nowNs;
     return info;
   }
 

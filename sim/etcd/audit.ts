@@ -62,7 +62,19 @@ export class Audit {
     else this.compare(member, [`${name} at entry ${index}`, held], [this.nameOf(first.member), first.held]);
   }
 
-  /** The same when it has applied all that there is. */
+  /** A heap or a tree that is out of order is mostly in order again before anything is looked for in it. */
+  lookAtOrder(member: number, { lessor, watches }: MemberState): void {
+    const wrong = lessor.disorder() ?? watches.disorder();
+    if (wrong !== null) this.tell('audited', `on ${this.nameOf(member)} ${wrong}`, [member]);
+  }
+
+  /** A snapshot has taken the place of entries that may have ended any of its tokens. */
+  onInstalled(member: number, tokens: number): void {
+    if (tokens > 0)
+      this.tell('audited', `${this.nameOf(member)} keeps tokens from before its snapshot`, [member]);
+  }
+
+  /** All that can be looked at, when it has applied all that there is. */
   lookAtAll(state: MemberState, config: MemberConfig, { voters, learners }: Configuration): void {
     const { lessor, store, membership, backend } = state;
     const name = this.nameOf(config.id);

@@ -133,6 +133,8 @@ export class ClientActor implements ClientPorts {
   /** When each renewal was asked for, and until when leases surely last by what was answered. */
   private readonly renewals = new Map<RequestId, number>();
   private readonly surelyNs = new Map<bigint, number>();
+  /** By lease whose last renewal is answered: when that was, and when the next is due. */
+  private readonly nextRenewals = new Map<bigint, { readonly answeredNs: number; readonly dueNs: number }>();
   /** The script waits for a text call, and takes its answer as one. */
   private waitsForText = false;
 
@@ -363,7 +365,10 @@ export class ClientActor implements ClientPorts {
   ): void {
     const { operation, invokeEvent } = this.process.recorder.placeOf(call);
     const { endpoint: client } = this;
-    if (request.kind === 'lease_keep_alive') this.renewals.set(attempt, this.nowNs());
+    if (request.kind === 'lease_keep_alive') {
+      this.renewals.set(attempt, this.nowNs());
+      this.nextRenewals.delete(request.lease_keep_alive.ID);
+    }
     const signed = token ?? this.ownToken;
     this.transport.sendRequest(invokeEvent, to, { client, call: attempt, operation, request, token: signed });
   }
@@ -447,7 +452,23 @@ export class ClientActor implements ClientPorts {
     const surelyNs = Math.max(this.surelyNs.get(ID) ?? -Infinity, askedNs + TTL * nsPerSecond);
     this.surelyNs.set(ID, surelyNs);
     const { conduct } = this.world.invariants;
-    conduct.onClaim(this.endpoint, ID, this.process.client.keptUntilNs(ID), surelyNs);
+    const untilNs = this.process.client.keptUntilNs(ID);
+    conduct.onClaim(this.endpoint, ID, untilNs, surelyNs);
+    // Then it was its keeper's question, and not one that had been given up.
+    if (TTL > 0 && untilNs === askedNs + TTL * nsPerSecond)
+      this.nextRenewals.set(ID, { answeredNs: this.nowNs(), dueNs: this.nowNs() + (TTL * nsPerSecond) / 3 });
+  }
+
+  /** Leases that it keeps, and has not asked about again a third of their time after an answer since `fromNs`. */
+  unrenewed(fromNs: number): bigint[] {
+    const late: bigint[] = [];
+    for (const [lease, { answeredNs, dueNs }] of this.nextRenewals) {
+      if (this.nowNs() <= dueNs) continue;
+      if (this.isGone || this.process.client.keptUntilNs(lease) < this.nowNs())
+        this.nextRenewals.delete(lease);
+      else if (answeredNs >= fromNs) late.push(lease);
+    }
+    return late;
   }
 
   // --- what the script is given

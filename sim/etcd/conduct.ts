@@ -136,6 +136,8 @@ interface Confirmations {
   readonly answered: Map<number, ByteString>;
   /** By member: the last entry that it has acknowledged. */
   readonly acknowledged: number[];
+  /** By member: the last entry that it was sent. */
+  readonly sent: number[];
   /** When it last went on after a standstill: the newest number before, and who voted. */
   standstill: { readonly before: ByteString; readonly voters: Voters } | null;
 }
@@ -194,6 +196,44 @@ export class Conduct {
   onAppendAnswer(leader: number, term: number, from: number, index: number): void {
     const { acknowledged } = this.confirmationsOf(leader, term);
     acknowledged[from] = Math.max(acknowledged[from] ?? 0, index);
+  }
+
+  onAppendSent(leader: number, term: number, to: number, index: number): void {
+    const { sent } = this.confirmationsOf(leader, term);
+    sent[to] = Math.max(sent[to] ?? 0, index);
+  }
+
+  /** A leader writes entries from `index` on. Who has all before them was sent them by now: heartbeats would hide that it was not. */
+  onLeaderAppend(leader: number, term: number, index: number, voters: readonly number[]): void {
+    const { acknowledged, sent } = this.confirmationsOf(leader, term);
+    for (const to of voters)
+      if (acknowledged[to] === index - 1 && (sent[to] ?? 0) < index)
+        this.tell(
+          'duties',
+          `${this.nameOf(leader)} keeps entry ${index} from ${this.nameOf(to)}, which has all before it`,
+          [leader],
+        );
+  }
+
+  /** A leader has taken a request to hand over to `target`. */
+  onTransfer(leader: number, target: number, transferee: number): void {
+    if (target !== leader && target !== transferee)
+      this.tell(
+        'duties',
+        `${this.nameOf(leader)} is to hand over to ${this.nameOf(target)}, and does not begin`,
+        [leader],
+      );
+  }
+
+  /** A leader whose log ends at `index` tells another to stand for election (Raft thesis 3.10). */
+  onHandOver(leader: number, term: number, to: number, index: number): void {
+    this.looked.leaderStays++;
+    if ((this.confirmationsOf(leader, term).acknowledged[to] ?? 0) < index)
+      this.tell(
+        'leaderStays',
+        `${this.nameOf(leader)} hands over to ${this.nameOf(to)}, which lacks entry ${index}`,
+        [leader],
+      );
   }
 
   /** A heartbeat names no entry that the follower could compare, and what it acknowledged in another term may be gone. */
@@ -286,6 +326,16 @@ export class Conduct {
     if (heardNs >= leaderTrustedNs) return;
     const sentence = `${this.nameOf(member)} votes for ${this.nameOf(candidate)} in term ${term}, ${Math.round(heardNs / nsPerMs)} ms after it heard from its leader`;
     this.tell('leaderStays', sentence, [member]);
+  }
+
+  /** A member stands for election by itself. `heardNs` as above; `isUnasked`: it has raised its term without the pre-vote that it owes. */
+  onTimeout(member: number, heardNs: number, isUnasked: boolean): void {
+    this.looked.leaderStays++;
+    if (heardNs >= leaderTrustedNs && !isUnasked) return;
+    const how = isUnasked
+      ? 'without a pre-vote'
+      : `${Math.round(heardNs / nsPerMs)} ms after it heard from its leader`;
+    this.tell('leaderStays', `${this.nameOf(member)} stands for election ${how}`, [member]);
   }
 
   /** A member is asked whether it would vote. `heardNs` as above. */
@@ -467,6 +517,7 @@ export class Conduct {
         asked: [],
         answered: new Map(),
         acknowledged: [],
+        sent: [],
         standstill: null,
       };
       this.confirmations.set(leader, known);

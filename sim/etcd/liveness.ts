@@ -299,13 +299,42 @@ const duties: readonly Duty[] = [
     owed: (trouble) =>
       trouble.well.flatMap(({ number, openRequests }) => {
         for (const { envelope, cameNs } of openRequests.values()) {
-          if (cameNs < trouble.calmFromNs || !isPrompt(envelope.request, trouble)) continue;
+          // A read that was lost is asked again, so it is owed whenever it came.
+          const fromNs = envelope.request.kind === 'range' ? trouble.cluster.world.scheduler.nowNs : cameNs;
+          if (fromNs < trouble.calmFromNs || !isPrompt(envelope.request, trouble)) continue;
           const what = envelope.request.kind.replaceAll('_', ' ');
           return [`n${number} leaves the ${what} of call ${envelope.operation} unanswered, and all is well`];
         }
         return [];
       }),
   },
+  {
+    withinMs: 500,
+    owed: ({ cluster }) =>
+      cluster.processes.flatMap((each) => forgotten(each, cluster.world.scheduler.nowNs)),
+  },
+  {
+    withinMs: 500,
+    owed: ({ leaders, well, cluster }) =>
+      leaders
+        .filter((leader) => well.includes(leader) && (leader.member?.configuration?.voters.length ?? 0) > 1)
+        .filter(({ disk }) => disk.busyUntilNs < cluster.world.scheduler.nowNs + lookEveryNs)
+        .map(
+          ({ number, beatNs }) =>
+            `n${number} leads, and has sent no heartbeat since ${Math.round(Math.max(0, beatNs) / nsPerMs)} ms`,
+        ),
+  },
+  {
+    withinMs: 700,
+    owed: ({ cluster, calmFromNs }) =>
+      cluster.clients.flatMap((client) =>
+        client
+          .unrenewed(calmFromNs)
+          .map((lease) => `c${client.number} keeps lease ${lease}, and does not renew it`),
+      ),
+  },
+  // After a time in which a stream that broke is opened anew.
+  { withinMs: 4000, owed: unnotified },
   {
     withinMs: 300,
     owed: ({ cluster }) =>
@@ -314,6 +343,39 @@ const duties: readonly Duty[] = [
         .map(({ number }) => `c${number} waits on, though its time is up`),
   },
 ];
+
+/** Whatever goes wrong, who runs answers a request when its time is over. Only work on its own disk may take longer. */
+function forgotten(
+  { number, serves, clock, config, openRequests, openV2Calls }: MemberProcess,
+  nowNs: number,
+): string[] {
+  if (!serves || !clock.isTrue) return [];
+  const lateNs = nowNs - config.requestTimeoutMs * nsPerMs;
+  for (const { cameNs, envelope } of openRequests.values()) {
+    if (cameNs > lateNs) break;
+    if (envelope.request.kind !== 'compact' && envelope.request.kind !== 'defragment')
+      return [`n${number} leaves call ${envelope.operation} unanswered, and its time is over`];
+  }
+  const [oldest] = openV2Calls.values();
+  return oldest === undefined || oldest.cameNs > lateNs
+    ? []
+    : [`n${number} leaves a v2 call unanswered, and its time is over`];
+}
+
+/** Watches that have asked to hear of the revision when nothing happens, and have heard nothing for more than two intervals of calm. */
+function unnotified({ cluster: { clients, world }, calmFromNs }: Trouble): string[] {
+  const fromNs = world.scheduler.nowNs - 3 * world.knob('watchProgressIntervalMs') * nsPerMs;
+  if (calmFromNs > fromNs) return [];
+  return clients
+    .flatMap(({ openWatches, isDeaf, takeEveryMs }) => (isDeaf || takeEveryMs > 0 ? [] : openWatches))
+    .flatMap(({ id, client, request, responses }) => {
+      const last = responses.at(-1);
+      const hasBegun = last !== undefined && (request.start_revision ?? 0) <= last.response.header.revision;
+      return request.progress_notify === true && hasBegun && last.ns < fromNs
+        ? [`watch ${id} of ${client} is told of no progress after its ${responses.length} answers`]
+        : [];
+    });
+}
 
 /** The lease that a leader should revoke next, if it ran out after `fromNs`. Not while that would be dropped or refused. */
 function unrevoked({ leaders, well }: Trouble, fromNs: number): string[] {
@@ -397,6 +459,8 @@ export class Duties {
     trouble.calmFromNs = this.calm.look(this.cluster, trouble);
     if (nowNs >= this.chores.nextNs) this.chores.look(nowNs, trouble.well);
     this.looksAtLeases(trouble.leaders, nowNs);
+    for (const { number, member } of this.cluster.processes)
+      if (member?.state) invariants.audit.lookAtOrder(number, member.state);
     const before = this.sinceNs;
     this.sinceNs = new Map();
     for (const { withinMs, owed } of duties) {

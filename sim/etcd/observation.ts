@@ -10,7 +10,7 @@ import { crc32c } from '../../core/base/bytes.ts';
 import type { BugSwitches } from '../../core/bugs.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { noFailpoint } from '../../core/ports.ts';
-import { type Entry, EntryType, SharedByEntry } from '../../core/raft/entry.ts';
+import { type ConfState, type Entry, EntryType, SharedByEntry } from '../../core/raft/entry.ts';
 import type { Configuration } from '../../core/raft/membership.ts';
 import { entryRequests, isOfTheDisk } from '../../core/server/apply.ts';
 import { bootMember } from '../../core/server/boot.ts';
@@ -70,8 +70,9 @@ export interface WatchedProcess {
   readonly clock: { readonly isTrue: boolean };
   /** When its leader last said something to it. */
   readonly heardNs: number;
-  /** The input that is handled now asks for a vote because the leader wants it so. */
+  /** The last message tells it to stand for election, or asks for its vote, because the leader wants it so. */
   readonly isHandedOver: boolean;
+  readonly tokens: { readonly size: number } | null;
   readonly logBytes: number;
   appliedRevision: number;
 }
@@ -158,6 +159,10 @@ export class Observation implements MemberObserver {
       this.onChange(entry);
     }
     world.invariants.logs.onAppended(process.number);
+    const { member } = process;
+    const others = member?.role === 'leader' && member.term === first.term ? member.configuration : null;
+    if (others !== null)
+      world.invariants.conduct.onLeaderAppend(process.number, first.term, first.index, others.voters);
     // At its first start a member adds the first ones itself.
     if (hasChange && first.index > world.options.members) world.onMoment('change', process.number);
     if (first.index <= this.appendedIndex) {
@@ -173,6 +178,13 @@ export class Observation implements MemberObserver {
     if (member?.role === 'leader' && member.term === term)
       this.world.invariants.conduct.onChange(number, index, this.changes.at(-1) ?? 0, member.appliedIndex);
     this.changes.push(index);
+  }
+
+  /** It tells `to` to stand for election. */
+  onHandOver(to: number, term: number): void {
+    const { member, number } = this.process;
+    if (member?.role === 'leader' && member.term === term)
+      this.world.invariants.conduct.onHandOver(number, term, to, this.appendedIndex);
   }
 
   onSnapshotSent(): void {
@@ -231,8 +243,11 @@ export class Observation implements MemberObserver {
     this.world.invariants.standing.onMembers(this.process.number, index, members, isChange);
   }
 
-  onSnapshotSaved(index: number, term: number): void {
+  onSnapshotSaved(index: number, term: number, { voters, learners }: ConfState): void {
     const { world, process } = this;
+    const named = [...voters, ...learners].map((id) => ({ id, isLearner: learners.includes(id) }));
+    const inOrder = named.sort((a, b) => a.id - b.id);
+    world.invariants.standing.onMembers(process.number, index, inOrder, false);
     world.facts.snapshotsSaved++;
     this.snapshotIndex = index;
     this.snapshotMoment = 'has saved a snapshot';
@@ -255,6 +270,7 @@ export class Observation implements MemberObserver {
     // The backend that came with it holds this much.
     world.invariants.upkeep.onRestored(process.number, index);
     this.knowsCompactions = false;
+    world.invariants.audit.onInstalled(process.number, process.tokens?.size ?? 0);
     world.trace.add(Kind.snapshotInstalled, process.number, process.cause, index, term, revision);
     world.onMoment('snapshotInstalled', process.number);
     world.v2Watches.storeReplaced(process.number, process.member?.state?.v2.currentIndex ?? 0);
@@ -477,7 +493,14 @@ export class Observation implements MemberObserver {
     this.world.invariants.conduct.onCompacted(number, store.finishedCompactRevision, left);
   }
 
-  private campaigns({ appliedIndex, commitIndex }: Member, term: number): void {
+  private campaigns({ appliedIndex, commitIndex, role, configuration }: Member, term: number): void {
+    const { seen, process, world } = this;
+    if (!process.isHandedOver && process.clock.isTrue) {
+      const heardNs = seen.leader === 0 ? Infinity : world.scheduler.nowNs - process.heardNs;
+      const mustAsk = process.config.preVote && (configuration?.voters.length ?? 0) > 1;
+      const isUnasked = mustAsk && role === 'candidate' && seen.role !== 'preCandidate';
+      world.invariants.conduct.onTimeout(process.number, heardNs, isUnasked);
+    }
     const unapplied =
       [...this.world.invariants.conduct.changes].find(
         (index) => index > appliedIndex && index <= commitIndex,

@@ -24,7 +24,13 @@ import {
   type Random,
   type Token,
 } from '../../core/ports.ts';
-import { type Message, messageIndex, messageReject, MessageType } from '../../core/raft/message.ts';
+import {
+  type Message,
+  messageIndex,
+  messageReject,
+  MessageType,
+  messageTypeName,
+} from '../../core/raft/message.ts';
 import { dbPath, walDirectory } from '../../core/server/boot.ts';
 import { type MemberConfig, memberDefaults } from '../../core/server/config.ts';
 import { Member } from '../../core/server/member.ts';
@@ -36,7 +42,7 @@ import { type DiskWatch, VirtualMachine } from '../run/machine.ts';
 import { Kind, logLevelNames } from '../trace/kinds.ts';
 import type { CrashOutcome, SyncCompletion } from '../world/disk/disk.ts';
 import type { RandomStream } from '../world/random.ts';
-import { type Answering, BookedTokens } from './answers.ts';
+import { type Answering, BookedTokens, dueRefusal } from './answers.ts';
 import { memberSettingsOf } from './knobs.ts';
 import { Observation, type SyncsDone } from './observation.ts';
 import type { PeerAnswerEnvelope, StreamEnvelope, StreamFrame } from './streams.ts';
@@ -56,6 +62,13 @@ interface OpenRequest {
   readonly committedIndex: number;
 }
 
+interface OpenV2Call {
+  /** Its number among all of the run. */
+  readonly call: number;
+  readonly bytes: number;
+  readonly cameNs: number;
+}
+
 /** The machine and the process of one member: what survives a crash (the disk) and what does not (the member object). */
 export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, Random {
   member: Member | null = null;
@@ -64,6 +77,9 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   /** When somebody last answered it as a leader, or old answers came once more. */
   answeredNs = -Infinity;
   isHandedOver = false;
+  /** When it last sent a heartbeat. */
+  beatNs = -Infinity;
+  tokens: BookedTokens | null = null;
   /** Where real clients are served, instead of the world's own. */
   faces: Faces | null = null;
   /** It was leader at some time. */
@@ -80,11 +96,12 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   private observation: Observation;
   /** What it was asked and has not answered, oldest first. */
   readonly openRequests = new Map<RequestId, OpenRequest>();
-  /** With their number among all of the run. */
-  private readonly openV2Calls = new Map<RequestId, { readonly call: number; readonly bytes: number }>();
+  readonly openV2Calls = new Map<RequestId, OpenV2Call>();
   /** Watch streams on which it has said something since they last asked for progress. */
   private readonly answeredStreams = new Set<number>();
   private nextRequest = 1;
+  /** The last request that it has answered without an error. */
+  private succeeded = 0;
 
   /** What its program has from the next start on. */
   private bugs: BugSwitches;
@@ -157,9 +174,15 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       random: this,
       log: this,
     };
-    const tokens = new WorldTokens(this, this.world.knob('authTokenTtlSeconds'), (isOver) =>
-      this.world.invariants.answers.onRefusal(this.number, 'token', errors.invalidAuthToken.message, isOver),
-    );
+    const { answers } = this.world.invariants;
+    const tokens = (this.tokens = new WorldTokens(
+      this,
+      this.world.knob('authTokenTtlSeconds'),
+      (isKnown, isOver) => {
+        if (!isKnown) answers.onRefusal(this.number, 'token', errors.invalidAuthToken.message, isOver);
+        else if (isOver) answers.onTaken(this.number, 'token', errors.invalidAuthToken);
+      },
+    ));
     this.member = new Member(this.startConfig(), ports, this.observation, { tokens });
     this.handle(Input.start, this.cause, 0, null);
   }
@@ -226,6 +249,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.member = null;
     this.answeredStreams.clear();
     this.openRequests.clear();
+    this.openV2Calls.clear();
   }
 
   // --- inputs
@@ -253,7 +277,9 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     const { type, from, to, term } = message;
     const { conduct } = this.world.invariants;
     const { role, state, term: ownTerm } = this.requireMember();
-    this.isHandedOver = type === MessageType.vote && (message.context ?? '') !== '';
+    if (this.world.wireMode) this.passesDoor(message);
+    this.isHandedOver =
+      type === MessageType.timeoutNow || (type === MessageType.vote && (message.context ?? '') !== '');
     const isFromLeader = (type === MessageType.app || type === MessageType.heartbeat) && term >= ownTerm;
     // Nobody hears who was removed, or what is for another member.
     const isHeard = to === this.number && state?.membership.get(from) !== undefined;
@@ -275,6 +301,19 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       conduct.onHeartbeatAnswer(this.number, ownTerm, from, message.context, voters);
   }
 
+  /** On a real network a member refuses what can't be true. What its peers really say, and what is not out of date, must pass. */
+  private passesDoor(message: Message): void {
+    const member = this.requireMember();
+    const { type, to, term } = message;
+    // Who led before its restart may have lost what it had sent.
+    const isLate =
+      (term > 0 && term < member.term) || (type === MessageType.appResp && member.role !== 'leader');
+    if (isLate || to !== this.number || this.disk.faultsHit > 0) return;
+    const untruth = member.untruthOf(message);
+    if (untruth !== null)
+      this.world.invariants.answers.onRefusal(this.number, messageTypeName(type), untruth, false);
+  }
+
   /** For how long it has not heard from its leader; Infinity if it follows none, or can't tell the time. */
   private unledNs(): number {
     const { role, leader } = this.requireMember();
@@ -284,6 +323,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   snapshot(message: Message, database: Uint8Array, cause: number): void {
     const arrived: ArrivedSnapshot = { message, database };
+    this.passesDoor(message);
     this.handle(Input.snapshot, cause, 0, arrived);
   }
 
@@ -333,7 +373,21 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       cameNs: scheduler.nowNs,
       committedIndex: invariants.committedIndex,
     });
+    const { request } = envelope;
+    const at = this.serves ? this.answering() : null;
+    const due = at === null ? null : dueRefusal(at, request);
     this.handle(Input.request, cause, id, envelope);
+    const isOpen = this.openRequests.has(id);
+    if (due !== null && (isOpen || this.succeeded === id))
+      invariants.answers.onTaken(this.number, request.kind, due);
+    if (request.kind === 'move_leader' && isOpen && at?.state.auth.enabled === false) {
+      const { ids } = at.state;
+      invariants.conduct.onTransfer(
+        this.number,
+        ids.local(request.move_leader.targetID),
+        at.member.transferee,
+      );
+    }
   }
 
   /** An input from its faces. Returns the number of a request or a stream, which `input` is given, too. */
@@ -347,7 +401,11 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   v2Request(call: number, request: V2Request): boolean {
     if (!this.serves) return false;
     const id = requestId(this.nextRequest++);
-    this.openV2Calls.set(id, { call, bytes: request.path.length + request.val.length });
+    this.openV2Calls.set(id, {
+      call,
+      bytes: request.path.length + request.val.length,
+      cameNs: this.world.scheduler.nowNs,
+    });
     this.handle(Input.v2Request, this.world.trace.length - 1, id, request);
     return true;
   }
@@ -403,6 +461,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   closeWatch(stream: number, reason: string): void {
     this.answeredStreams.delete(stream);
+    const at = this.answering();
+    if (at !== null) this.world.invariants.answers.onStreamRefused(at, reason);
     this.faces?.answers.closeWatch(stream, reason);
     this.transport.watches.toClient(stream, { kind: 'closed', reason });
   }
@@ -438,9 +498,18 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     } else if (message.type === MessageType.vote) {
       invariants.onPromisedVote(this.number, message.term, this.number);
     } else if (message.type === MessageType.heartbeat) {
+      this.beatNs = this.world.scheduler.nowNs;
       invariants.conduct.onHeartbeat(this.number, message.term, message.context);
       invariants.conduct.onCommitTold(this.number, message.term, message.to, message.commit);
+    } else if (message.type === MessageType.timeoutNow) {
+      this.observation.onHandOver(message.to, message.term);
     } else if (message.type === MessageType.app) {
+      invariants.conduct.onAppendSent(
+        this.number,
+        message.term,
+        message.to,
+        message.index + message.entries.length,
+      );
       if (message.entries.length > 1) {
         const bytes = message.entries.reduce((sum, { data }) => sum + data.length, 0);
         invariants.upkeep.onAppendSent(this.number, bytes, this.config.messageBytesMax);
@@ -465,10 +534,13 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.world.v2.answered(open.call, answer);
   }
 
-  private answering(): Answering | null {
+  private answering(cameNs = this.world.scheduler.nowNs): Answering | null {
     const member = this.requireMember();
     const { state } = member;
-    return state === null ? null : { member, state, config: this.config };
+    if (state === null) return null;
+    const { scheduler, roster } = this.world;
+    const waitedNs = this.clock.isTrue ? scheduler.nowNs - cameNs : Infinity;
+    return { member, state, config: this.config, waitedNs, isRemoved: !roster.members.includes(this.number) };
   }
 
   private renewed(): void {
@@ -499,8 +571,11 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     if (open === undefined) return this.faces?.answers.respond(request, response);
     const { envelope } = open;
     this.openRequests.delete(request);
-    if (response.kind !== 'error') this.succeeds(open, response);
-    const at = this.answering();
+    if (response.kind !== 'error') {
+      this.succeeded = request;
+      this.succeeds(open, response);
+    }
+    const at = this.answering(open.cameNs);
     if (at !== null) this.world.invariants.answers.onAnswer(at, envelope.request, response);
     if (envelope.client === adminEndpoint) {
       if (envelope.call === 0) return;

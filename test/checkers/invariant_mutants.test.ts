@@ -104,7 +104,10 @@ function conduct(
   const nowNs = term * 100 * nsPerSecond;
   const follower = other(member);
   told.onCampaign(member, term, wrong === 'appliedBeforeCampaign' ? 7 : 0);
-  told.onVote(follower, term, member, wrong === 'leaderStays' ? 0 : Infinity);
+  told.onVote(follower, term, member, wrong === 'leaderStays' && term % 3 === 0 ? 0 : Infinity);
+  told.onTimeout(member, Infinity, wrong === 'leaderStays' && term % 3 === 1);
+  told.onAppendAnswer(member, term, follower, 7);
+  told.onHandOver(member, term, follower, wrong === 'leaderStays' && term % 3 === 2 ? 8 : 7);
   told.onLeader(member, term, nowNs);
   told.onRenewal(other(member), wrong === 'leadersRenew' ? term - 1 : term, nowNs + 5 * nsPerSecond);
   told.onHeartbeat(member, term, fromText('1'));
@@ -151,7 +154,8 @@ function conduct(
   told.onResumed(4, 1, wrong === 'resumedWatches' ? 6 : 7, 7);
   answers.onRefusal(member, 'put', 'corrupt cluster', wrong !== 'neededRefusals');
   answers.onTold(member, 'leases', wrong === 'ownState' ? '7' : '7, 9', '7, 9');
-  const held = wrong === 'audited' ? [] : ['lease 7'];
+  audit.onInstalled(member, wrong === 'audited' && term === 3 ? 1 : 0);
+  const held = wrong === 'audited' && term !== 3 ? [] : ['lease 7'];
   audit.onInventory(follower, term, ['lease 7'], ['lease 7']);
   audit.onInventory(member, term, held, term % 2 === 0 ? held : ['lease 7']);
 }

@@ -1,10 +1,17 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { errors } from '../../core/api/errors.ts';
+import type { RequestOp } from '../../core/api/kv.ts';
+import type { ClientRequest } from '../../core/api/rpcs.ts';
 import { fromText } from '../../core/base/bytes.ts';
+import { nodeId } from '../../core/base/ids.ts';
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
+import { Keepers } from '../../core/client/keepers.ts';
 import { Watches } from '../../core/client/watches.ts';
 import type { Disk } from '../../core/ports.ts';
 import { MemoryStorage } from '../../core/raft/log.ts';
+import { type Message, MessageType } from '../../core/raft/message.ts';
+import { RawNode } from '../../core/raft/node.ts';
+import { Member } from '../../core/server/member.ts';
 import { RaftLoop } from '../../core/server/raft_loop.ts';
 import { ClientRequests } from '../../core/server/requests.ts';
 import { Running } from '../../core/server/running.ts';
@@ -14,6 +21,8 @@ import { Snapshotter } from '../../core/storage/snap/snapshotter.ts';
 import { Wal } from '../../core/storage/wal/wal.ts';
 import { SimpleTokens } from '../../core/store/auth/tokens.ts';
 import { Lessor } from '../../core/store/lease/lessor.ts';
+import { TimeHeap } from '../../core/store/lease/time_heap.ts';
+import { RangeTree } from '../../core/store/watch/watchable_store.ts';
 import { WatchStream } from '../../core/store/watch/watch_stream.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import { BookedTokens } from '../../sim/etcd/answers.ts';
@@ -95,6 +104,10 @@ describe('a mistake that has done no harm yet', () => {
   afterEach(() => void vi.restoreAllMocks());
 
   const nothing = (): undefined => undefined;
+  const requests = ClientRequests.prototype as unknown as Record<
+    'refuse' | 'route' | 'refusedForSpace',
+    () => unknown
+  >;
   const writer: Scenario['workload'] = function* (client) {
     for (;;) {
       yield* client.put('a', 'b');
@@ -212,7 +225,6 @@ describe('a mistake that has done no harm yet', () => {
   });
 
   it('a request that is left lying while all is well', () => {
-    const requests = ClientRequests.prototype as unknown as { route(): unknown };
     vi.spyOn(requests, 'route').mockImplementation(nothing);
     expect(found(7, {})).toMatch(/^duties: for 0.3 s n1 leaves the put of call \d+ unanswered/);
   });
@@ -255,9 +267,162 @@ describe('a mistake that has done no harm yet', () => {
   });
 
   it('a refusal without its reason', () => {
-    const requests = ClientRequests.prototype as unknown as { refuse(): unknown };
     vi.spyOn(requests, 'refuse').mockReturnValue(errors.notSupportedForLearner);
     expect(found(1, {})).toMatch(/^neededRefusals: n1 refuses a put with ".* for learner", which is not so/);
+  });
+
+  const asking = (...requests: ClientRequest[]): Partial<Scenario> => ({
+    *workload(client) {
+      yield* client.sleep(2500);
+      for (const request of requests) yield* client.etcd.call(request);
+    },
+  });
+  const put = { kind: 'put', put: { key: fromText('a') } } as const;
+
+  it.each([errors.timeout, errors.stopped, errors.noLeader, errors.duplicateKey])(
+    '"$message" that is not so',
+    (error) => {
+      vi.spyOn(requests, 'refuse').mockReturnValue(error);
+      expect(found(3, asking(put))).toContain(
+        `neededRefusals: n1 refuses a put with "${error.message}", which is not so`,
+      );
+    },
+  );
+
+  it('a write that does not fit, and is taken', () => {
+    const full = { ...asking(put), member: { quotaBytes: 1 } };
+    expect(found(3, full)).toBe('');
+    vi.spyOn(requests, 'refusedForSpace').mockReturnValue(false);
+    expect(found(3, full)).toMatch(
+      /^neededRefusals: n1 takes a put that it must refuse with ".*space exceeded"$/,
+    );
+  });
+
+  it('a txn that may write a key twice, and is taken', () => {
+    const txn = (success: RequestOp[], failure: RequestOp[]) =>
+      ({ kind: 'txn', txn: { compare: [], success, failure } }) as const;
+    const all = {
+      kind: 'delete_range',
+      delete_range: { key: fromText('a'), range_end: fromText('b') },
+    } as const;
+    vi.spyOn(requests, 'refuse').mockReturnValue(null);
+    expect(found(3, asking(txn([txn([put], [put, txn([], [])])], [all, all])))).toBe('');
+    expect(found(3, asking(txn([], [all, txn([], [put])])))).toMatch(
+      /^neededRefusals: n1 takes a txn .*duplicate key/,
+    );
+  });
+
+  it('a request that is forgotten, though much is wrong', () => {
+    const lossy = { ...asking(put), links: { lossPer10k: 1 }, member: { requestTimeoutMs: 500 } };
+    vi.spyOn(requests, 'route').mockImplementation(nothing);
+    expect(found(4, lossy)).toMatch(
+      /^duties: for 0.5 s n1 leaves call \d+ unanswered, and its time is over$/,
+    );
+  });
+
+  it('a lease that is granted for longer than was asked', () => {
+    const { grant } = Lessor.prototype as {
+      grant: (this: unknown, ...args: Parameters<Lessor['grant']>) => never;
+    };
+    vi.spyOn(Lessor.prototype, 'grant').mockImplementation(function (this: unknown, id, ttl, nowNs) {
+      return grant.call(this, id, ttl + 1, nowNs);
+    });
+    const sentence = found(3, asking({ kind: 'lease_grant', lease_grant: { ID: 7n, TTL: 60 } }));
+    expect(sentence).toBe('ownState: n1 tells as its time to live 61, and has 60');
+  });
+
+  it('a client that keeps a lease, and does not renew it', () => {
+    const workload: Scenario['workload'] = function* ({ etcd }) {
+      yield* etcd.sleep(3000);
+      yield* etcd.call({ kind: 'lease_grant', lease_grant: { ID: 7n, TTL: 3 } });
+      yield* etcd.keepAlive(7n, 3);
+      yield* etcd.sleep(5000);
+    };
+    expect(found(6, { workload })).toBe('');
+    vi.spyOn(Keepers.prototype, 'onRenew').mockImplementation(nothing);
+    expect(found(6, { workload })).toBe('duties: for 0.7 s c1 keeps lease 7, and does not renew it');
+  });
+
+  it('a watch that has asked for progress, and is told of none', () => {
+    const idle: Partial<Scenario> = {
+      knobs: { watchProgressIntervalMs: 500 },
+      *workload({ etcd }) {
+        yield* etcd.sleep(2500);
+        yield* etcd.watch({ key: fromText('a'), progress_notify: true });
+        yield* etcd.sleep(9000);
+      },
+    };
+    expect(found(10, idle)).toBe('');
+    vi.spyOn(WatchStream.prototype, 'tickProgress').mockImplementation(nothing);
+    expect(found(10, idle)).toMatch(/^duties: for 4 s watch 1 of c1 is told of no progress/);
+  });
+
+  it.each([
+    [MessageType.heartbeat, /duties: for 0.5 s n\d leads, and has sent no heartbeat/],
+    [MessageType.app, /duties: n\d keeps entry \d+ from n\d, which has all before it/],
+  ])('a leader that holds back messages of type %d', (type, sentence) => {
+    const { send } = Running.prototype as { send: (this: Running, message: Message) => void };
+    vi.spyOn(Running.prototype, 'send').mockImplementation(function (this: Running, message) {
+      if (message.type !== type || this.ports.clock.nowNs() < 2.5 * nsPerSecond) send.call(this, message);
+    });
+    expect(found(4, { members: 3 })).toMatch(sentence);
+  });
+
+  it('a door that would refuse what peers really say', () => {
+    vi.spyOn(Member.prototype, 'untruthOf').mockReturnValue('it is too good');
+    const run = openRun({ scenario: calm, seed: '1' });
+    Object.assign(run.cluster.world, { wireMode: true });
+    run.runUntil(2 * nsPerSecond);
+    expect(run.cluster.violations[0]?.sentence).toMatch(/^n\d refuses a Msg\w+ with "it is too good"/);
+  });
+
+  it('a transfer of the lead that is not begun', () => {
+    const { nemesis } = troubled(function* (story) {
+      yield* story.sleep(1000);
+      story.ask('moveLeader', story.followers()[0] ?? 0, story.leader());
+    });
+    expect(found(5, { members: 3, nemesis })).toBe('');
+    vi.spyOn(RawNode.prototype, 'transferLeader').mockImplementation(nothing as never);
+    expect(found(5, { members: 3, nemesis })).toMatch(
+      /^duties: n\d is to hand over to n\d, and does not begin$/,
+    );
+  });
+
+  it('a member that stands for election while its leader lives', () => {
+    const { tick } = RawNode.prototype as { tick: (this: RawNode) => void };
+    vi.spyOn(RawNode.prototype, 'tick').mockImplementation(function (this: RawNode) {
+      if (this.role === 'follower' && this.leader !== 0) this.raft.electionElapsed += 20;
+      tick.call(this);
+    });
+    expect(found(3, { members: 3 })).toMatch(/^leaderStays: n\d stands for election \d+ ms after it heard/);
+  });
+
+  it('a heap of leases that is out of order', () => {
+    const leases = asking(...[9, 5].map((TTL) => ({ kind: 'lease_grant', lease_grant: { TTL } }) as const));
+    vi.spyOn(TimeHeap.prototype as unknown as { siftUp(at: number): number }, 'siftUp').mockImplementation(
+      (at) => at,
+    );
+    expect(found(3, leases)).toMatch(/^audited: on n1 the times of leases are out of order/);
+  });
+
+  it('a tree of ranges that does not know its highest end', () => {
+    const tree = new RangeTree<null>();
+    for (const [low = '', high = ''] of ['az', 'bz', 'cz']) tree.add(fromText(low), fromText(high), null);
+    expect(tree.isInOrder).toBe(true);
+    Object.assign((tree as unknown as { root: object }).root, { high: 'd', maxHigh: 'd' });
+    expect(tree.isInOrder).toBe(false);
+  });
+
+  it('a snapshot that names other members than there are', () => {
+    const { begin } = SnapshotMaker.prototype as {
+      begin: (this: unknown, ...args: Parameters<SnapshotMaker['begin']>) => void;
+    };
+    vi.spyOn(SnapshotMaker.prototype, 'begin').mockImplementation(function (this: unknown, state, backend) {
+      begin.call(this, { ...state, confState: { ...state.confState, learners: [nodeId(2)] } }, backend);
+    });
+    expect(found(3, { member: { snapshotCount: 3 } })).toMatch(
+      /^oneMembership: as of entry \d+ n1 knows the members n1, .*learner/,
+    );
   });
 
   it('a lease that is not listed', () => {
@@ -275,7 +440,7 @@ describe('a mistake that has done no harm yet', () => {
 
   it('a token that is forgotten before its time', () => {
     const isOver: boolean[] = [];
-    const tokens = new BookedTokens({ below: () => 0 }, 5, (each) => isOver.push(each));
+    const tokens = new BookedTokens({ below: () => 0 }, 5, (isKnown, each) => isKnown || isOver.push(each));
     tokens.enable();
     tokens.assign({ username: fromText('u'), revision: 1, index: 9, simpleToken: fromText('t'), nowNs: 0 });
     expect(tokens.info(fromText('t.9'), 1, 4 * nsPerSecond)).not.toBeNull();

@@ -327,6 +327,14 @@ export class Lessor implements LeaseAttachments {
     return { kind: 'alive', ttl, grantedTtl: lease.ttl, keys: withKeys ? keysOf(lease) : [] };
   }
 
+  /** For audits: why a lease might not end in time; null if all would. */
+  disorder(): string | null {
+    if (this.expiries.size !== (this.primary ? this.leases.size : 0)) return 'not every lease has one end';
+    return this.expiries.isInOrder && this.dueCheckpoints.isInOrder
+      ? null
+      : 'the times of leases are out of order';
+  }
+
   /** All leases: who expires first (on the primary), then by id. */
   list(): Lease[] {
     return [...this.leases.values()].sort(compareExpiries);

@@ -21,6 +21,11 @@ export class TimeHeap {
     return this.items[0];
   }
 
+  /** For audits: whether nothing stands behind what is later. */
+  get isInOrder(): boolean {
+    return this.items.every((item, at) => at === 0 || (this.items[(at - 1) >> 1] as Item).atMs <= item.atMs);
+  }
+
   /** Adds the lease or moves it to another time. */
   set(id: LeaseId, atMs: number): void {
     const at = this.positions.get(id) ?? this.items.length;

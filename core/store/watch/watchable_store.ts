@@ -149,6 +149,13 @@ export class WatchableStore implements WatchHost {
     yield* this.victims.keys();
   }
 
+  /** For audits: why a watcher might not be found by its keys; null if all would. */
+  disorder(): string | null {
+    return this.synced.isInOrder && this.unsynced.isInOrder
+      ? null
+      : 'the ranges of watchers are out of order';
+  }
+
   // --- what the store does
 
   /** A write transaction made a new revision. Comes before anything else can happen to the store. */
@@ -371,6 +378,10 @@ class WatcherGroup {
     return this.all.size;
   }
 
+  get isInOrder(): boolean {
+    return this.byRange.isInOrder;
+  }
+
   /** In the order in which they were added. */
   watchers(): IterableIterator<Watcher> {
     return this.all.values();
@@ -438,6 +449,17 @@ type Subtree<Value> = Node<Value> | null;
 export class RangeTree<Value> {
   private root: Subtree<Value> = null;
   private serial = 0;
+
+  /** Whether no node has an end above what those over it know. */
+  get isInOrder(): boolean {
+    const isBelow = (node: Subtree<Value>, bound: End): boolean =>
+      node === null ||
+      (later(bound, node.maxHigh) === bound &&
+        later(node.high, node.maxHigh) === node.maxHigh &&
+        isBelow(node.left, node.maxHigh) &&
+        isBelow(node.right, node.maxHigh));
+    return isBelow(this.root, null);
+  }
 
   get(low: ByteString, high: End): Value | undefined {
     let node = this.root;
