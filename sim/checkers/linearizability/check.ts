@@ -84,6 +84,7 @@ function judgeInTime<State, Input, Output>(
     key,
     operations,
     order: null,
+    steps: 0,
   }));
   const judge = judgeOf(model);
   const illegal = judgeParts(parts, judge, options);
@@ -92,7 +93,7 @@ function judgeInTime<State, Input, Output>(
   if (illegal !== null) {
     const words = describe === undefined ? model : { ...model, describe };
     const partition = { ...illegal, model: fullModel(words), judge };
-    const budget = new StepBudget(illegal.operations.length, stepsMax);
+    const budget = new StepBudget(illegal.operations.length, stepsMax, illegal.steps);
     explanations.push(explain(partition, { time, ...hintsFor(illegal.key) }, budget));
   }
   const verdict = illegal !== null ? 'violation' : open.length > 0 ? 'unknown' : 'linearizable';
@@ -155,6 +156,8 @@ interface Part<Input, Output> {
   readonly operations: readonly Operation<Input, Output>[];
   /** One that explains every answer, as positions; null while there is none. */
   order: readonly number[] | null;
+  /** Of its last search. */
+  steps: number;
 }
 
 /** Steps for each operation in the first round, and how much more there is in the next. */
@@ -173,8 +176,10 @@ function judgeParts<Input, Output>(
     const still: Part<Input, Output>[] = [];
     for (const [at, part] of waiting.entries()) {
       const fair = Math.floor(left / (waiting.length - at));
-      const stepsMax = Math.min(fair, share * (part.operations.length + 1));
+      // The only one that is left keeps nobody waiting, and need not begin anew.
+      const stepsMax = waiting.length === 1 ? fair : Math.min(fair, share * (part.operations.length + 1));
       const { verdict, order, steps } = judge(part.operations, { ...budget, stepsMax });
+      part.steps = steps;
       if (verdict === 'violation') return part;
       if (verdict === 'linearizable') part.order = order;
       // Not if there is no more to give it, or if it was not steps that it lacked.

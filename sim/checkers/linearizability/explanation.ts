@@ -167,9 +167,13 @@ function positionLines(positions: readonly ExcludedPosition[], orders: number | 
   ];
 }
 
+/** Of a contradiction that could not be made small: thousands of operations would make millions of edges. */
+const drawnMax = 200;
+
 function edgesWithin<Input, Output>(
   held: readonly Operation<Input, Output>[],
 ): { before: number; after: number }[] {
+  if (held.length > drawnMax) return [];
   const ordered = [...held].sort(compareReturns);
   return ordered.flatMap((before) =>
     ordered
@@ -201,15 +205,20 @@ export interface ExplanationHints<State, Input, Output> {
   ) => boolean;
 }
 
+/** A part of a second. */
+const verdictStepsMax = 2_000_000;
+
 /** Steps that are left for explaining. Explaining stops where they end, with what was found until then. */
 export class StepBudget {
   left: number;
   /** So that one hard question doesn't take everything. */
   readonly perQuestion: number;
 
-  constructor(operations: number, stepsMax: number) {
-    this.left = Math.min(stepsMax, Math.max(200_000, 300 * operations));
-    this.perQuestion = Math.max(20_000, 20 * operations);
+  /** `verdictSteps`: what it took to find the violation. To find the culprit is to ask that again some 15 times. */
+  constructor(operations: number, stepsMax: number, verdictSteps: number) {
+    const again = Math.min(verdictSteps, verdictStepsMax);
+    this.left = Math.min(stepsMax, Math.max(200_000, 300 * operations, 15 * again));
+    this.perQuestion = Math.max(20_000, 20 * operations, 2 * again);
   }
 }
 

@@ -49,9 +49,10 @@ export function judgeRegister(register: Register, budget: Budget): SearchResult 
 export function searchRegister(register: Register, budget: Budget): SearchResult {
   const plan = planRegister(register);
   let steps = 0;
-  for (let width = firstWidth; ; width *= widening) {
+  for (let width = 1; ; width = Math.max(secondWidth, width * widening)) {
     const search = new RegisterSearch(register, plan, width);
-    const found = search.run({ ...budget, stepsMax: budget.stepsMax - steps });
+    const left = { ...budget, stepsMax: budget.stepsMax - steps };
+    const found = width === 1 ? search.runWithRetreats(left) : search.run(left);
     steps += found.steps;
     // What was left out might have led to an order.
     if (found.verdict !== 'violation' || !search.isCut) return { ...found, steps };
@@ -71,12 +72,32 @@ export function searchRegister(register: Register, budget: Budget): SearchResult
 const windowPerPending = 4;
 const windowWidth = 2048;
 
-/** Configurations that are kept from one return to the next. An order is mostly found among few; that there is none takes all. */
-const firstWidth = 8;
+/** Configurations that are kept from one return to the next. An order is mostly found by keeping one; that there is none takes all. */
+const secondWidth = 8;
 const widening = 4;
 
-/** Rows that one return may add for each that is kept, before the rest is left out. */
+/** Events from one place that the first search can go back to, to the next; and how often it goes back from one dead end, each time twice as far. */
+const stageRanks = 32;
+const retreatsMax = 4;
+
+/** All that a search knows before an event. */
+interface Stage {
+  readonly rank: number;
+  readonly rows: Int32Array;
+  readonly pending: readonly number[];
+  /** Classes, and how many were called of each. */
+  readonly open: readonly (readonly [number, number])[];
+  readonly nextClassDeath: number;
+  readonly nextValueEnd: number;
+  readonly isCut: boolean;
+}
+
+/** Rows that one return may add for each that is kept, before the rest is left out: in the first search, and in the others. */
+const firstGrowthMax = 2;
 const growthMax = 16;
+
+/** A write without an answer serves at any later time: to spend one costs as much as so many reads bring. */
+const openCost = 8;
 
 class RegisterSearch {
   private readonly register: Register;
@@ -95,7 +116,8 @@ class RegisterSearch {
   private expansions = 0;
   /** By kind of operation, the last expansion in which one of it was tried. */
   private readonly triedAt: Int32Array;
-  private readonly width: number;
+  private width: number;
+  private growthMax = growthMax;
   /** Configurations were left out. */
   isCut = false;
 
@@ -117,22 +139,74 @@ class RegisterSearch {
   /** `from`: begins there, with whatever may be by then. `until`: what gets there says nothing more. */
   run(budget: Budget, from = 0, until = never): SearchResult {
     const meter = new Meter(budget);
-    const { events, ranks } = this.timeline;
-    const { moment } = this;
     if (from === 0) this.begin([0]);
-    for (let rank = 0; rank < ranks; rank++) {
-      moment.rank = rank;
+    for (let rank = 0; rank < this.timeline.ranks; rank++) {
+      this.moment.rank = rank;
       if (rank === from && from > 0)
         this.begin(Array.from({ length: this.operations.valueCount + 1 }, (_, at) => at - 1));
-      const event = events[rank] as number;
-      if (event >= 0) this.onCall(event);
-      else if (!this.onReturn(~event, meter)) return { verdict: 'unknown', order: [], steps: this.steps() };
-      if (rank >= from && this.current.count === 0)
-        return { verdict: 'violation', order: [], steps: this.steps() };
-      if (rank === until) return { verdict: 'unknown', order: [], steps: this.steps() };
+      if (!this.onEvent(meter)) return this.result('unknown');
+      if (rank >= from && this.current.count === 0) return this.result('violation');
+      if (rank === until) return this.result('unknown');
     }
-    const order = orderOf(this.register, this.plan, this.pathOfFirst());
-    return { verdict: 'linearizable', order, steps: this.steps() };
+    return this.result('linearizable');
+  }
+
+  /** The same from the beginning. What a dead end lacks was mostly left out just before it: that stretch is gone through again with more. */
+  runWithRetreats(budget: Budget): SearchResult {
+    const meter = new Meter(budget);
+    const { moment, width } = this;
+    const stages: Stage[] = [];
+    let [deadEnd, retreats] = [-1, 0];
+    this.growthMax = firstGrowthMax;
+    this.begin([0]);
+    for (; moment.rank < this.timeline.ranks; moment.rank++) {
+      if (moment.rank % stageRanks === 0) stages.push(this.stage());
+      if (retreats > 0 && moment.rank > deadEnd + stageRanks) [this.width, retreats] = [width, 0];
+      if (!this.onEvent(meter)) return this.result('unknown');
+      if (this.current.count > 0) continue;
+      if (!this.isCut || retreats === retreatsMax) return this.result('violation');
+      deadEnd = Math.max(deadEnd, moment.rank);
+      this.width *= widening;
+      this.goBackTo(stages.splice(-(2 << retreats++))[0] as Stage);
+    }
+    return this.result('linearizable');
+  }
+
+  private result(verdict: SearchResult['verdict']): SearchResult {
+    const order = verdict === 'linearizable' ? orderOf(this.register, this.plan, this.pathOfFirst()) : [];
+    return { verdict, order, steps: this.steps() };
+  }
+
+  private stage(): Stage {
+    const { current, moment, nextClassDeath, nextValueEnd, isCut } = this;
+    return {
+      rank: moment.rank,
+      rows: current.rows.slice(0, current.count * current.stride),
+      pending: [...moment.pending],
+      open: moment.openClasses.map((number) => [number, moment.openCalled[number] as number]),
+      nextClassDeath,
+      nextValueEnd,
+      isCut,
+    };
+  }
+
+  /** The stage's event is the next. */
+  private goBackTo(stage: Stage): void {
+    const { current } = this;
+    const { rows } = stage;
+    this.moment.goBackTo(stage);
+    this.isCut = stage.isCut;
+    [this.nextClassDeath, this.nextValueEnd] = [stage.nextClassDeath, stage.nextValueEnd];
+    for (let base = 0; base < rows.length; base += current.stride)
+      if (rows[base + valueAt] !== removed) current.insert(rows, base);
+  }
+
+  /** False if the budget ran out. */
+  private onEvent(meter: Meter): boolean {
+    const event = this.timeline.events[this.moment.rank] as number;
+    if (event < 0) return this.onReturn(~event, meter);
+    this.onCall(event);
+    return true;
   }
 
   /** The register holds one of these. What is pending needs no more to be done, and still can be: nothing that may have been is better off. */
@@ -166,7 +240,7 @@ class RegisterSearch {
       moment.callOpen(operation);
       return;
     }
-    moment.call(operation, this.timeline.returnRank);
+    moment.call(operation);
     if (operations.set[operation] !== noValue) return;
     const { rows, stride, count } = this.current;
     for (let base = 0; base < count * stride; base += stride) {
@@ -216,7 +290,8 @@ class RegisterSearch {
         if (moment.isUsed(current.rows, base, operation)) score -= 2;
       }
     }
-    for (const number of moment.openClasses) score -= current.rows[base + moment.counterOf(number)] as number;
+    for (const number of moment.openClasses)
+      score -= openCost * (current.rows[base + moment.counterOf(number)] as number);
     return score;
   }
 
@@ -243,7 +318,7 @@ class RegisterSearch {
         continue;
       }
       if (meter.isSpent(this.steps(), closure.count)) return false;
-      if (settled > 0 && row > this.width * growthMax) {
+      if (settled > 0 && row > this.width * this.growthMax) {
         this.isCut = true;
         return true;
       }
@@ -358,7 +433,7 @@ class RegisterSearch {
 
   /** Adds to `closure` what the row becomes by a change: a closed operation, or the complement of an open one's class. */
   private apply(row: number, change: number): void {
-    const { closure, scratch, moment, operations } = this;
+    const { closure, scratch, moment } = this;
     this.derived++;
     const base = row * closure.stride;
     for (let i = 0; i < closure.stride; i++) scratch[i] = closure.rows[base + i] as number;
@@ -373,14 +448,19 @@ class RegisterSearch {
       moment.setDone(scratch, 0, change);
     }
     this.hideWrites(scratch, change);
-    for (const observer of moment.pending) {
-      if (operations.set[observer] === noValue && moment.holds(observer, value))
-        moment.setDone(scratch, 0, observer);
-    }
+    this.observe(moment.naming(value), value);
+    this.observe(moment.unnamed, value);
     if (before !== anyOther && before !== value && moment.isLost(scratch, 0, before)) return;
     const inserted = closure.insert(scratch, 0);
     if (inserted < 0) return;
     closure.rows[inserted * closure.stride + nodeAt] = this.log.add(parent, change, moment.rank);
+  }
+
+  private observe(operations: readonly number[], value: number): void {
+    const { moment } = this;
+    for (const observer of operations)
+      if (this.operations.set[observer] === noValue && moment.holds(observer, value))
+        moment.setDone(this.scratch, 0, observer);
   }
 
   private setBy(change: number): number {
@@ -392,13 +472,12 @@ class RegisterSearch {
   /** Pending blind writes may have come right before this change, as far as its condition allows. */
   private hideWrites(row: Int32Array, change: number): void {
     const { condition, conditionValue, set } = this.operations;
-    const openClass = this.plan.classes[~change];
-    const kind = openClass === undefined ? (condition[change] as number) : openClass.condition;
+    const kind = change < 0 ? (this.plan.classes[~change] as OpenClass).condition : condition[change];
     if (kind === Condition.equal) return;
+    if (kind === Condition.any) return this.moment.setBlindDone(row);
     for (const write of this.moment.pending) {
       if (condition[write] !== Condition.any || set[write] === noValue) continue;
-      if (kind === Condition.notEqual && set[write] === conditionValue[change]) continue;
-      this.moment.setDone(row, 0, write);
+      if (set[write] !== conditionValue[change]) this.moment.setDone(row, 0, write);
     }
   }
 }
@@ -413,6 +492,10 @@ class Moment {
   rank = 0;
   /** Closed operations between call and return, in the order of their returns. */
   readonly pending: number[] = [];
+  /** Of these, by value, those that set it or must see it; those that ask for no value by name; and the blind writes, as bits. */
+  private readonly byValue: (number[] | null)[];
+  readonly unnamed: number[] = [];
+  private readonly blind: Int32Array;
   /** Classes of open operations that were called and can still matter, and how many were called of each class. */
   readonly openClasses: number[] = [];
   readonly openCalled: Int32Array;
@@ -425,23 +508,42 @@ class Moment {
   private readonly usedAt: number;
   private readonly countersAt: number;
   private readonly returnRank: Int32Array;
+  private readonly events: Int32Array;
 
   constructor({ operations, timeline }: Register, plan: RegisterPlan) {
     this.operations = operations;
     this.plan = plan;
     this.returnRank = timeline.returnRank;
+    this.events = timeline.events;
     const { count, valueCount } = operations;
     const words = wordsOf(plan);
     this.usedAt = masksAt + words;
     this.countersAt = masksAt + 2 * words;
+    this.byValue = Array.from({ length: valueCount }, () => null);
+    this.blind = new Int32Array(words);
     this.openCalled = new Int32Array(plan.classes.length);
     this.nextWriter = new Int32Array(valueCount).fill(never);
     this.nextSeen = new Int32Array(valueCount).fill(never);
     this.writerAfter = new Int32Array(count);
     this.seenAfter = new Int32Array(count);
-    for (let rank = timeline.ranks - 1; rank >= 0; rank--) {
-      const operation = timeline.events[rank] as number;
-      if (operation >= 0) this.foresee(operation, rank, timeline.returnRank[operation] as number);
+    this.foreseeAll(0, timeline.ranks - 1);
+  }
+
+  goBackTo({ rank, pending, open }: Stage): void {
+    this.foreseeAll(rank, this.rank);
+    this.rank = rank - 1;
+    for (const operation of this.pending.toReversed()) this.list(operation, false);
+    for (const operation of pending) this.list(operation, true);
+    this.openClasses.length = 0;
+    this.openCalled.fill(0);
+    for (const [number, called] of open) this.countOpen(number, called);
+  }
+
+  /** These events are still to come. */
+  private foreseeAll(first: number, last: number): void {
+    for (let rank = last; rank >= first; rank--) {
+      const operation = this.events[rank] as number;
+      if (operation >= 0) this.foresee(operation, rank, this.endOf(operation));
     }
   }
 
@@ -467,11 +569,40 @@ class Moment {
       this.nextSeen[conditionValue[operation] as number] = this.seenAfter[operation] as number;
   }
 
-  call(operation: number, returnRank: Int32Array): void {
+  call(operation: number): void {
     this.pass(operation);
-    const end = returnRank[operation] as number;
-    const at = this.pending.findIndex((other) => (returnRank[other] as number) > end);
-    this.pending.splice(at < 0 ? this.pending.length : at, 0, operation);
+    this.list(operation, true);
+  }
+
+  /** An operation begins or ceases to be pending. */
+  private list(operation: number, isPending: boolean): void {
+    const { condition, conditionValue, set } = this.operations;
+    const written = set[operation] as number;
+    this.listIn(this.pending, operation, isPending);
+    if (written !== noValue) this.listIn((this.byValue[written] ??= []), operation, isPending);
+    if (condition[operation] === Condition.equal)
+      this.listIn((this.byValue[conditionValue[operation] as number] ??= []), operation, isPending);
+    else if (condition[operation] === Condition.notEqual || written === noValue)
+      this.listIn(this.unnamed, operation, isPending);
+    else if (isPending) this.setBit(this.blind, 0, operation);
+    else this.clearBit(this.blind, 0, operation);
+  }
+
+  /** All lists are in the order of returns. */
+  private listIn(list: number[], operation: number, isPending: boolean): void {
+    if (!isPending) {
+      list.splice(list.indexOf(operation), 1);
+      return;
+    }
+    let at = list.length;
+    for (; at > 0 && this.endOf(list[at - 1] as number) > this.endOf(operation); at--)
+      list[at] = list[at - 1] as number;
+    list[at] = operation;
+  }
+
+  /** The pending operations that set a value or must see it. */
+  naming(value: number): readonly number[] {
+    return (value === anyOther ? null : this.byValue[value]) ?? nobody;
   }
 
   /** An open operation was called. One called after its own class died belongs to the heir. */
@@ -502,7 +633,7 @@ class Moment {
 
   /** A closed operation returned. True if what it wrote must be seen before anybody else can write it. */
   returned(operation: number): boolean {
-    this.pending.splice(this.pending.indexOf(operation), 1);
+    this.list(operation, false);
     const set = this.operations.set[operation] as number;
     return set !== noValue && this.firstToSee(set) < (this.nextWriter[set] as number);
   }
@@ -514,7 +645,7 @@ class Moment {
   /** The first return of all that must see a value, whether it was called already or not. */
   private firstToSee(value: number): number {
     const { condition, conditionValue } = this.operations;
-    const called = this.pending.find(
+    const called = this.naming(value).find(
       (operation) => condition[operation] === Condition.equal && conditionValue[operation] === value,
     );
     const [next, end] = [this.nextSeen[value] as number, called === undefined ? never : this.endOf(called)];
@@ -551,7 +682,7 @@ class Moment {
   isWanted(rows: Int32Array, base: number, value: number): boolean {
     if (value === anyOther) return false;
     const { condition, conditionValue } = this.operations;
-    for (const operation of this.pending) {
+    for (const operation of this.naming(value)) {
       if (condition[operation] !== Condition.equal || conditionValue[operation] !== value) continue;
       if (!this.isDone(rows, base, operation)) return true;
     }
@@ -567,7 +698,7 @@ class Moment {
   isOtherWanted(rows: Int32Array, base: number): boolean {
     const { condition, conditionValue } = this.operations;
     const value = rows[base + valueAt] as number;
-    for (const operation of this.pending) {
+    for (const operation of this.unnamed) {
       if (condition[operation] !== Condition.notEqual || conditionValue[operation] !== value) continue;
       if (!this.isDone(rows, base, operation)) return true;
     }
@@ -579,7 +710,7 @@ class Moment {
     const { condition, conditionValue, set } = this.operations;
     const next = this.nextWriter[value] as number;
     let isNeeded = (this.nextSeen[value] as number) < next;
-    for (const operation of this.pending) {
+    for (const operation of this.naming(value)) {
       if (set[operation] === value && !this.isUsed(rows, base, operation)) return false;
       isNeeded ||=
         condition[operation] === Condition.equal &&
@@ -610,6 +741,12 @@ class Moment {
     this.setBit(rows, base + masksAt, operation);
   }
 
+  setBlindDone(row: Int32Array): void {
+    const { blind } = this;
+    for (let word = 0; word < blind.length; word++)
+      row[masksAt + word] = (row[masksAt + word] as number) | (blind[word] as number);
+  }
+
   setUsed(rows: Int32Array, base: number, operation: number): void {
     this.setBit(rows, base + this.usedAt, operation);
   }
@@ -636,6 +773,8 @@ class Moment {
     rows[word] = (rows[word] as number) & ~(1 << (slot & 31));
   }
 }
+
+const nobody: readonly number[] = [];
 
 function bump(counts: Int32Array, at: number, by: number): void {
   counts[at] = (counts[at] as number) + by;

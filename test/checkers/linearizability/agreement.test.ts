@@ -186,3 +186,33 @@ function withWrongAnswers(
   }
   return out;
 }
+
+describe('many clients on one register whose values come again', () => {
+  const crowd = { operations: 3000, keys: 1, clients: 50, deletes: 0 };
+
+  it.each([
+    [100, 0, 100_000],
+    [20, 20, 400_000],
+  ])('are decided in few steps: %i values, %i of 1000 unanswered', (values, unknownPer1000, steps) => {
+    const history = realHistory({ ...crowd, values, unknownPer1000 }, drawFrom(1));
+    expect(checkLinearizability(history, { stepsMax: steps }).verdict).toBe('linearizable');
+  });
+
+  it('lose nothing where the search goes back', () => {
+    for (let seed = 1; seed <= histories / 16; seed++) {
+      const draw = drawFrom(seed);
+      const size = { operations: 50 + draw(250), clients: 4 + draw(12), unknownPer1000: draw(3) * 30 };
+      const history = realHistory({ ...size, keys: 1, values: 2 + draw(20) }, draw);
+      expect(judgeAsRegister(history), `seed ${seed}`).toBe('linearizable');
+    }
+  });
+
+  it('blame who lied, also where that took long to find', () => {
+    const history = realHistory({ ...crowd, values: 20, unknownPer1000: 0 }, drawFrom(1));
+    const liar = history.find(({ id, input }) => id > 2000 && input.kind === 'get') as KvOperation;
+    const outcome = { status: 'ok', output: { kind: 'get', value: 'unheard of' } } as const;
+    const lied = history.with(history.indexOf(liar), { ...liar, outcome });
+    const [explanation] = checkLinearizability(lied, { stepsMax: 50_000_000 }).explanations;
+    expect(explanation?.contradiction).toEqual([liar.id]);
+  });
+});
