@@ -23,7 +23,7 @@ const nsPerLine = 1_000_000;
 
 /** Null for what has no single operations to show: recipes, and histories of watches alone. */
 export function historyTimeline(name: string, recorded: Recorded, judgement: Judgement): RunFile | null {
-  const told = toldBy(recorded);
+  const told = toldBy(recorded, judgement.model);
   if (told.length === 0) return null;
   const clientOf = ({ client, process }: Operation<unknown, unknown>): string =>
     client ?? `process ${process}`;
@@ -54,10 +54,10 @@ export function historyTimeline(name: string, recorded: Recorded, judgement: Jud
   return { info: infoOf(name, judgement, lanes, trace, told), trace };
 }
 
-function toldBy(recorded: Recorded): readonly Told[] {
+function toldBy(recorded: Recorded, model: string): readonly Told[] {
   if ('recipe' in recorded) return [];
   if ('jepsen' in recorded)
-    return callsOf(recorded.jepsen).map((operation) => {
+    return callsOf(recorded.jepsen, model).map((operation) => {
       const { input, outcome } = operation;
       const asked = callWords(input, undefined);
       if (outcome.status !== 'ok') return { operation, asked, answer: outcome.status };

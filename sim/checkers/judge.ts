@@ -26,7 +26,7 @@ import {
   withFinalReads,
   type OnProgress,
 } from './history/jepsen.ts';
-import { isJsonLines, parseJsonLines, readJsonLines } from './history/json_lines.ts';
+import { isJsonLines, parseJsonLines, type Pieces, readJsonLines } from './history/json_lines.ts';
 import type { ObjectOperation, Transaction } from './history/operation.ts';
 import { toKvOperation } from './history/registers.ts';
 import type { CheckOptions, LinearizabilityReport } from './linearizability/check.ts';
@@ -125,7 +125,7 @@ interface Packed {
 }
 
 /** The store's check reads columns, which take a tenth of the memory: objects are made only for whoever asks, as the checks of leases do. */
-function recordedLines(text: string): Recorded {
+export function recordedLines(text: string | Pieces): Recorded {
   const form = 'detcd JSON lines';
   const columns = new PackedHistory();
   const others = readJsonLines(text, (operation) => columns.add(operation));
@@ -272,9 +272,11 @@ function judgeJepsen(recorded: Recorded & { jepsen: JepsenHistory }, options: Ju
   if (model === 'registers') return byKeys(form, model, count, judgeRegisters(jepsen, budget));
   const judge = (calls: readonly ObjectOperation[]): LinearizabilityReport =>
     (objects[model] as JudgeObject)(calls, { ...budget, describe: callWords });
-  if (model === 'eventual-counter') return byKeys(form, model, count, judge(callsOf(withFinalReads(jepsen))));
-  if (model !== 'multi-register') return byKeys(form, model, count, judge(callsOf(jepsen)));
-  const [first, other] = withBeginnings(callsOf(jepsen)) as [ObjectOperation[], ObjectOperation[]];
+  if (model !== 'multi-register') {
+    const judged = model === 'eventual-counter' ? withFinalReads(jepsen) : jepsen;
+    return byKeys(form, model, count, judge(callsOf(judged, model)));
+  }
+  const [first, other] = withBeginnings(callsOf(jepsen, model)) as [ObjectOperation[], ObjectOperation[]];
   const report = judge(first);
   const better = report.verdict === 'violation' && other !== first ? judge(other) : report;
   return byKeys(form, model, count, better.verdict === 'violation' ? report : better);

@@ -8,7 +8,7 @@ import { nestingMax } from '../../../core/limits.ts';
 import { endOfString } from '../../../sim/trace/outside.ts';
 import { excerpt, HistoryFormatError } from './file_reading.ts';
 
-/** Keywords and symbols are texts with their colon, lists, vectors and sets are arrays. */
+/** Keywords with their colon, symbols and integers that no double holds are strings; texts are objects; lists, vectors and sets are arrays. */
 export type Edn =
   null | boolean | number | string | { readonly text: string } | readonly Edn[] | ReadonlyMap<string, Edn>;
 
@@ -25,24 +25,25 @@ export function asWritten(value: Edn): string {
 /** The arrays that were written as sets. */
 const sets = new WeakSet<object>();
 
-/** As a name, such as that of a key: a text is its letters. */
+/** Where a text is expected: its letters. */
 export function textOf(value: Edn): string {
   return value !== null && typeof value === 'object' && 'text' in value ? value.text : identityOf(value);
 }
 
-/** The same for equal values and for no others: maps and sets have no order, and "1" is not 1. */
+/** The same for equal values and for no others: maps and sets have no order, "1" is not 1, and ":a" not :a. */
 export function identityOf(value: Edn): string {
   if (value === null || typeof value !== 'object') return String(value);
-  if ('text' in value)
-    return /^[a-z][\w.-]*$/i.test(value.text) && !/^(?:null|true|false)$/.test(value.text)
-      ? value.text
-      : JSON.stringify(value.text);
+  if ('text' in value) return JSON.stringify(value.text);
   if (value instanceof Map) {
     const pairs = [...(value as ReadonlyMap<string, Edn>)].map(([key, each]) => `${key} ${identityOf(each)}`);
     return `{${pairs.sort(compareStrings).join(', ')}}`;
   }
   const parts = (value as readonly Edn[]).map(identityOf);
   return sets.has(value) ? `#{${parts.sort(compareStrings).join(' ')}}` : `[${parts.join(' ')}]`;
+}
+
+export function isSet(value: Edn): boolean {
+  return Array.isArray(value) && sets.has(value);
 }
 
 export function isVector(value: Edn | undefined): value is readonly Edn[] {
@@ -92,7 +93,6 @@ export function mapsIn(text: string): 'EDN' | 'JSON' | null {
   }
 }
 
-const closing: Readonly<Record<string, string>> = { '[': ']', '(': ')', '{': '}' };
 /** A character may be a bracket: `\(`. */
 const word = /\\\S[^\s,()[\]{}";]*|[^\s,()[\]{}";]+/y;
 const tag = /#[\w./:$-]*/y;
@@ -108,7 +108,25 @@ interface GrownList {
   text: string;
   readonly ends: number[];
   readonly items: number[];
+  /** As it was last handed out. */
+  shown: readonly number[];
 }
+
+const codeOf = (character: string): number => character.charCodeAt(0);
+const [blank, comma, colon, quote, hash, semicolon, newline] = Array.from(' ,:"#;\n', codeOf);
+const [openSquare, closeSquare, openRound, closeRound, openCurly, closeCurly] = Array.from('[](){}', codeOf);
+
+function isWordEnd(code: number): boolean {
+  return code === blank || code === comma || code === closeSquare || code === closeCurly || code === newline;
+}
+
+/** Of a-z, the hyphen and the digits: what most keywords are made of. */
+function isPlain(code: number): boolean {
+  return (code >= 97 && code <= 122) || code === 45 || isDigit(code);
+}
+
+/** Words that are kept, so that the same few are not cut out of the text a million times. */
+const wordsKept = 256;
 
 function isDigit(code: number): boolean {
   return code >= 48 && code <= 57;
@@ -125,25 +143,29 @@ function placeOf(sorted: readonly number[], wanted: number): number {
   return sorted[low] === wanted ? low : -1;
 }
 
+function firstOf(list: GrownList, count: number): readonly number[] {
+  if (list.shown.length !== count) list.shown = list.items.slice(0, count);
+  return list.shown;
+}
+
+const keptWords = Array.from({ length: wordsKept }, () => '');
+
 class EdnReader {
   /** Of the next value, once what is before it has been passed over. */
   line: number;
   private readonly text: string;
   private readonly endOfText: string;
   private readonly isJson: boolean;
-  /** What may begin something that is no value. */
-  private readonly passedOver: string;
   private at = 0;
   private depth = 0;
   /** By what stands before them, as a key does in `[:r 5 [1 2 3]]`. */
-  private readonly grown = new Map<Edn, GrownList>();
+  private grown: Map<Edn, GrownList> | null = null;
 
   constructor(line: number, text: string, endOfText: string, isJson = false) {
     this.line = line;
     this.text = text;
     this.endOfText = endOfText;
     this.isJson = isJson;
-    this.passedOver = isJson ? ',:' : ',;#';
   }
 
   fail(expected: string): never {
@@ -151,21 +173,27 @@ class EdnReader {
     throw new HistoryFormatError(this.line, expected, rest === '' ? this.endOfText : excerpt(rest));
   }
 
-  private skip(): string {
-    // Most often there is one blank, or none.
-    if (this.text[this.at] === ' ') this.at++;
-    const next = this.text[this.at] ?? '';
-    return next > ' ' && !this.passedOver.includes(next) && next < '\x7F' ? next : this.skipAll();
+  /** The code of the next character that counts; -1 at the end. */
+  private skip(): number {
+    const { text, isJson } = this;
+    for (; this.at < text.length; this.at++) {
+      const next = text.charCodeAt(this.at);
+      if (next === newline) this.line++;
+      else if (next !== blank && next !== comma && !(isJson && next === colon))
+        return next > 32 && next < 127 && next !== hash && next !== semicolon ? next : this.skipAll();
+    }
+    return -1;
   }
 
-  private skipAll(): string {
+  private skipAll(): number {
     for (;;) {
       const skipped = this.match(this.isJson ? jsonSpace : space);
       if (skipped !== null) {
         for (let at = skipped.indexOf('\n'); at >= 0; at = skipped.indexOf('\n', at + 1)) this.line++;
         continue;
       }
-      if (!this.text.startsWith('#_', this.at)) return this.text[this.at] ?? '';
+      if (!this.text.startsWith('#_', this.at))
+        return this.at < this.text.length ? this.text.charCodeAt(this.at) : -1;
       // What follows does not count.
       this.at += 2;
       if (++this.depth > nestingMax) this.fail(`at most ${nestingMax} levels`);
@@ -192,7 +220,7 @@ class EdnReader {
   }
 
   isAtEnd(): boolean {
-    return this.skip() === '';
+    return this.skip() < 0;
   }
 
   end(): void {
@@ -201,68 +229,81 @@ class EdnReader {
 
   /** Enters a vector or list. */
   open(): boolean {
-    const isOpen = ['[', '('].includes(this.skip());
+    const isOpen = [openSquare, openRound].includes(this.skip());
     if (isOpen) this.at++;
     return isOpen;
   }
 
   close(): boolean {
-    const isClosed = [']', ')'].includes(this.skip());
+    const isClosed = [closeSquare, closeRound].includes(this.skip());
     if (isClosed) this.at++;
     return isClosed;
   }
 
   value(): Edn {
     const next = this.skip();
-    if (next === '"') return this.string();
-    if (!'[({#'.includes(next) || next === '') return this.atom();
+    if (next === quote) return this.string();
+    if (next !== openSquare && next !== openCurly && next !== openRound && next !== hash) return this.atom();
     if (++this.depth > nestingMax) this.fail(`at most ${nestingMax} levels`);
     const value = this.nested(next);
     this.depth--;
     return value;
   }
 
-  private nested(next: string): Edn {
-    if (next === '#') return this.tagged();
-    return next === '{' ? this.map() : this.items(closing[next] as string);
+  private nested(next: number): Edn {
+    if (next === hash) return this.tagged();
+    return next === openCurly ? this.map() : this.items(next === openSquare ? ']' : ')');
+  }
+
+  /** Whether another item comes; if not, the closing bracket is passed. */
+  private hasMore(end: string): boolean {
+    const next = this.skip();
+    if (next < 0) this.fail(`"${end}"`);
+    if (next !== codeOf(end)) return true;
+    this.at++;
+    return false;
   }
 
   private items(end: string): Edn[] {
+    const { text } = this;
     this.at++;
     const items: Edn[] = [];
-    while (this.skip() !== end) {
-      if (this.at >= this.text.length) this.fail(`"${end}"`);
-      const list =
-        items.length > 0 && this.text[this.at] === '[' ? this.grownList(items.at(-1) as Edn) : null;
-      items.push(list ?? this.value());
+    while (this.hasMore(end)) {
+      const isList =
+        items.length === 2 &&
+        text.charCodeAt(this.at) === openSquare &&
+        isDigit(text.charCodeAt(this.at + 1));
+      items.push((isList ? this.grownList(items[1] as Edn) : null) ?? this.value());
     }
-    this.at++;
-    return items;
+    // An array that has grown keeps room for 17; most have three.
+    return items.slice();
   }
 
   /** A vector of integers that goes on from, or is the beginning of, the last one of this name. Null: it is something else. */
-  private grownList(name: Edn): Edn[] | null {
-    let known = this.grown.get(name);
-    if (known === undefined) this.grown.set(name, (known = { text: '', ends: [], items: [] }));
-    const [{ text, line }, start] = [this, this.at + 1];
-    const isLonger =
-      text.startsWith(known.text, start) && !isDigit(text.charCodeAt(start + known.text.length));
-    if (!isLonger) {
+  private grownList(key: Edn): readonly Edn[] | null {
+    if (Array.isArray(key)) return null;
+    const name = typeof key === 'object' ? identityOf(key) : key;
+    const grown = (this.grown ??= new Map<Edn, GrownList>());
+    let known = grown.get(name);
+    if (known === undefined) grown.set(name, (known = { text: '', ends: [], items: [], shown: [] }));
+    const { text, line } = this;
+    const start = this.at + 1;
+    const end = start + known.text.length;
+    // Whole texts are compared many times faster than `startsWith` does it.
+    if (text.slice(start, end) !== known.text || (end > start && isDigit(text.charCodeAt(end)))) {
       const length = text.indexOf(']', start) - start;
-      const count = known.text.startsWith(text.slice(start, start + length))
-        ? placeOf(known.ends, length) + 1
-        : 0;
-      if (count === 0) return null;
+      const count = placeOf(known.ends, length) + 1;
+      if (count === 0 || known.text.slice(0, length) !== text.slice(start, start + length)) return null;
       this.at = start + length + 1;
-      return known.items.slice(0, count);
+      return firstOf(known, count);
     }
-    this.at = start + known.text.length;
-    for (let next = this.skip(); next !== ']'; next = this.skip()) {
+    this.at = end;
+    while (this.skip() !== closeSquare) {
       const item = this.integer();
       if (item === null || this.line !== line) {
         // Not what this is for: it is read from its beginning again, and the next list begins anew.
         [this.at, this.line] = [start - 1, line];
-        this.grown.delete(name);
+        grown.delete(name);
         return null;
       }
       known.items.push(item);
@@ -270,25 +311,41 @@ class EdnReader {
     }
     known.text = text.slice(start, start + (known.ends.at(-1) ?? 0));
     this.at++;
-    return known.items.slice();
+    return firstOf(known, known.items.length);
   }
 
   /** The digits of most integers; null: something else comes. */
   private integer(): number | null {
-    let [at, value] = [this.at, 0];
-    for (; isDigit(this.text.charCodeAt(at)); at++) value = value * 10 + this.text.charCodeAt(at) - 48;
-    const end = this.text[at];
-    if (at === this.at || at - this.at > 15 || !(end === undefined || ' ])},\n'.includes(end))) return null;
+    const { text } = this;
+    let at = this.at;
+    let value = 0;
+    for (; isDigit(text.charCodeAt(at)); at++) value = value * 10 + text.charCodeAt(at) - 48;
+    if (at === this.at || at - this.at > 15 || !isWordEnd(text.charCodeAt(at))) return null;
     this.at = at;
     return value;
   }
 
+  /** The letters of most keywords and symbols; null: something else comes. */
+  private plainWord(): string | null {
+    const { text, at: start } = this;
+    let at = start + 1;
+    let place = text.charCodeAt(start);
+    if (place !== colon && !isPlain(place)) return null;
+    for (; isPlain(text.charCodeAt(at)); at++) place = (place * 31 + text.charCodeAt(at)) % wordsKept;
+    if (at - start > 12 || !isWordEnd(text.charCodeAt(at))) return null;
+    this.at = at;
+    const found = text.slice(start, at);
+    if (keptWords[place] !== found) keptWords[place] = found;
+    return keptWords[place] as string;
+  }
+
   private map(): Map<string, Edn> {
-    const items = this.items('}');
     const map = new Map<string, Edn>();
-    if (items.length % 2 === 1) this.fail('a value for each key of a map');
-    for (let i = 0; i < items.length; i += 2) {
-      map.set(this.nameOf(items[i] as Edn), items[i + 1] as Edn);
+    this.at++;
+    while (this.hasMore('}')) {
+      const name = this.nameOf(this.value());
+      if (!this.hasMore('}')) this.fail('a value for each key of a map');
+      map.set(name, this.value());
     }
     return map;
   }
@@ -296,8 +353,9 @@ class EdnReader {
   /** What EDN calls `:value` JSON calls "value"; numbers are but texts there. */
   private nameOf(key: Edn): string {
     if (typeof key === 'string') return key;
+    if (!this.isJson) return identityOf(key);
     const text = textOf(key);
-    return this.isJson && !/^-?\d+$/.test(text) ? `:${text}` : text;
+    return /^-?\d+$/.test(text) ? text : `:${text}`;
   }
 
   /** `#jepsen.history.Op{...}` is its map. */
@@ -317,6 +375,10 @@ class EdnReader {
     const end = endOfString(this.text, this.at);
     if (end === this.text.length) this.fail('the end of a string');
     const found = this.text.slice(this.at, end + 1);
+    if (!isPattern && !/[^ -[\]-\uFFFF]/.test(found)) {
+      this.at = end + 1;
+      return { text: found.slice(1, -1) };
+    }
     try {
       // Line breaks and other control characters may stand in it as they are, which in JSON they may not.
       const escaped = found.replace(/[^ -\uFFFF]/g, (each) => JSON.stringify(each).slice(1, -1));
@@ -332,15 +394,15 @@ class EdnReader {
   private atom(): Edn {
     const integer = this.integer();
     if (integer !== null) return integer;
-    const found = this.match(word);
+    const found = this.plainWord() ?? this.match(word);
     if (found === null) this.fail('a value');
-    if (found.startsWith(':')) return found;
+    if (found.charCodeAt(0) === colon) return found;
     if (found === 'nil' || (this.isJson && found === 'null')) return null;
     if (found === 'true' || found === 'false') return found === 'true';
     if (!/^[-+]?\d+(?:\.\d+)?(?:[eE][-+]?\d+)?[NM]?$/.test(found)) return found;
     const digits = found.replace(/^\+|[NM]$/g, '');
     const number = Number(digits);
     // Two integers that are not the same must not become so.
-    return String(number) === digits || Number.isSafeInteger(number) ? number : { text: digits };
+    return Number.isSafeInteger(number) || /[.e]/i.test(digits) ? number : digits;
   }
 }

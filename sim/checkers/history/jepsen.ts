@@ -9,7 +9,8 @@
  * `ok` means that it happened, and the value is what was seen; `fail` says only that it did not happen; `info` that nobody knows. What a history
  * is about is told by its verbs (`:f`), each workload being one record of the table below.
  */
-import { asWritten, type Edn, identityOf, isVector, parseEdnStart, textOf, visitEdn } from './edn.ts';
+import { compareStrings } from '../../../core/base/bytes.ts';
+import { asWritten, type Edn, identityOf, isSet, isVector, parseEdnStart, textOf, visitEdn } from './edn.ts';
 import { excerpt, HistoryFormatError, LogPairing } from './file_reading.ts';
 import {
   type Call,
@@ -53,10 +54,15 @@ const types = ['invoke', 'ok', 'fail', 'info'];
 export type OnProgress = (line: number) => void;
 const eventsPerProgress = 4096;
 
+/** Above the processes of any test. */
+const firstNamed = 1_000_000_000;
+
 /** Joins calls and answers, whatever form they were written in. */
 class Events {
   private readonly pairing = new LogPairing<Asked, Edn>();
   private readonly anonymous: { readonly kind: string; readonly process: number }[] = [];
+  /** Processes that have a name in place of a number, as Knossos allows. */
+  private readonly named = new Map<string, number>();
   private processes = 0;
   private hasCalls = false;
   private count = 0;
@@ -66,12 +72,13 @@ class Events {
     this.onProgress = onProgress;
   }
 
-  add(line: number, process: number | null, type: string, asked: Asked, reason: string): void {
+  add(line: number, process: Edn, type: string, asked: Asked, reason: string): void {
     if (++this.count % eventsPerProgress === 0) this.onProgress?.(line);
     const { kind, value } = asked;
     const isCall = type === 'invoke';
     if (isCall) this.hasCalls = true;
-    const who = process ?? this.processOf(kind, isCall);
+    const who = process === null ? this.processOf(kind, isCall) : this.numberOf(process, type);
+    if (who === null) return;
     // Examples of transactions may do without calls.
     if (isCall || (!this.hasCalls && kind === 'txn')) this.pairing.call(line, who, asked);
     if (isCall) return;
@@ -80,6 +87,15 @@ class Events {
     // That error is what the watch saw.
     const isSeen = kind.endsWith('watch') && reason.includes(watchWentBack.slice(1));
     this.pairing.answer(line, who, kind, isSeen ? { status: 'ok', output: watchWentBack } : outcome);
+  }
+
+  /** Null: it is no client, but only tells what it does, as a nemesis. */
+  private numberOf(process: Edn, type: string): number | null {
+    if (typeof process === 'number') return process;
+    const { named } = this;
+    const name = identityOf(process);
+    if (!named.has(name) && type !== 'info') named.set(name, firstNamed + named.size);
+    return named.get(name) ?? null;
   }
 
   /** Examples leave out the process: an answer is that of the first open call of its kind. */
@@ -92,7 +108,12 @@ class Events {
   }
 
   finish(hasTime: boolean): JepsenHistory {
-    return { operations: withKeysApart(this.pairing.finish()), hasCalls: this.hasCalls, hasTime };
+    const names = [...this.named.keys()];
+    const operations = this.pairing.finish().map((each) => {
+      const name = each.process < firstNamed ? undefined : names[each.process - firstNamed];
+      return name === undefined ? each : { ...each, client: `process ${name}` };
+    });
+    return { operations: withKeysApart(operations), hasCalls: this.hasCalls, hasTime };
   }
 }
 
@@ -106,6 +127,7 @@ function withKeysApart(operations: JepsenOperation[]): JepsenOperation[] {
   if (!operations.every(isKeyed) || !operations.some(hasSteps)) return operations;
   return operations.map((operation) => {
     const { input, outcome } = operation;
+    requireSameKey(operation);
     const [key, value] = partsOf(input.value);
     const keyed = { ...operation, input: { ...input, key, value } };
     if (outcome.status !== 'ok' || !isVector(outcome.output)) return keyed;
@@ -170,7 +192,7 @@ export function readJepsenLog(text: string, onProgress?: OnProgress): JepsenHist
 
 /** A keyword of EDN, or the text that stands for it in JSON. */
 function wordOf(value: Edn | undefined): string | null {
-  if (typeof value === 'string') return value.replace(/^:/, '');
+  if (typeof value === 'string') return value.startsWith(':') ? value.slice(1) : value;
   return value !== null && typeof value === 'object' && 'text' in value ? value.text : null;
 }
 
@@ -190,7 +212,7 @@ export function readJepsenMaps(text: string, isJson: boolean, onProgress?: OnPro
     if (wordOf(process) === 'nemesis') return;
     // Elle's examples do without `:f :txn`.
     const kind = kindOf(wordOf(map.get(':f')) ?? 'txn');
-    if ((process !== null && typeof process !== 'number') || type === null || !types.includes(type))
+    if (type === null || !types.includes(type))
       throw new HistoryFormatError(
         line,
         ':process N, :type :invoke, :ok, :fail or :info, and :f',
@@ -351,7 +373,7 @@ function isCounted(operations: readonly JepsenOperation[]): boolean {
       const isKeyed = isAsked && Array.isArray(seen) && seen.length === 2;
       return typeof (isKeyed ? (seen as readonly Edn[])[1] : seen) === 'number';
     });
-  return new Set(operations.map(({ input }) => textOf(input.value))).size < operations.length;
+  return new Set(operations.map(({ input }) => identityOf(input.value))).size < operations.length;
 }
 
 /** Which models can judge a history, the one that suits it first. Throws HistoryFormatError: there is none. */
@@ -405,24 +427,48 @@ export function registersOf({ operations }: JepsenHistory): KvOperation[] {
   return operations.map((operation) => {
     const { input, outcome } = operation;
     const name = isKeyed ? (input.value as readonly Edn[])[0] : input.key;
-    const key = name === undefined ? jepsenRegister : textOf(name);
-    const asked = registerInput(
-      Math.floor(operation.callNs),
-      input.kind,
-      key,
-      own(input.value),
-      mayHaveVersions,
+    const key = name === undefined ? jepsenRegister : identityOf(name);
+    const inputOf = (ns: number, value: Edn): KvInput =>
+      registerInput(Math.floor(ns), input.kind, key, value, mayHaveVersions);
+    if (outcome.status !== 'ok')
+      return changed(operation, inputOf(operation.callNs, own(input.value)), outcome);
+    if (isKeyed) requireSameKey(operation);
+    const [called, answered] = [own(input.value), own(outcome.output)];
+    const isTold = tellsValue(
+      called,
+      mayHaveVersions && isVector(answered) ? (answered[1] ?? null) : answered,
     );
-    if (outcome.status !== 'ok') return { ...operation, input: asked, outcome };
-    const told =
-      isKeyed && name !== null && isVector(outcome.output) ? textOf(outcome.output[0] ?? null) : key;
-    if (told !== key) {
-      const line = Math.floor(endOf(operation));
-      throw new HistoryFormatError(line, `an answer about key ${key}`, excerpt(asWritten(outcome.output)));
-    }
-    const output = registerOutput(asked, own(outcome.output), mayHaveVersions);
-    return { ...operation, input: asked, outcome: { status: 'ok', output } };
+    const asked = isTold ? inputOf(endOf(operation), answered) : inputOf(operation.callNs, called);
+    return changed(operation, asked, {
+      status: 'ok',
+      output: registerOutput(asked, answered, mayHaveVersions),
+    });
   });
+}
+
+/** Field by field: to spread takes several times as long. */
+function changed<Input, Output>(
+  { id, process, client = '', callNs, callSequence, returnNs, returnSequence }: JepsenOperation,
+  input: Input,
+  outcome: Outcome<Output>,
+): Operation<Input, Output> {
+  return { id, process, client, input, callNs, callSequence, returnNs, returnSequence, outcome };
+}
+
+/** What was written is what the answer says, as for Knossos and Elle: a client may choose it late. Some answers only say yes or no, or nothing. */
+function tellsValue(called: Edn, answered: Edn): boolean {
+  return answered !== null && (typeof answered !== 'boolean' || typeof called === 'boolean');
+}
+
+/** Of an operation on [key value]. Throws HistoryFormatError. */
+function requireSameKey(operation: JepsenOperation): void {
+  const { input, outcome } = operation;
+  const [name = null] = input.value as readonly Edn[];
+  if (outcome.status !== 'ok' || name === null || !isVector(outcome.output)) return;
+  const key = identityOf(name);
+  if (identityOf(outcome.output[0] ?? null) === key) return;
+  const line = Math.floor(endOf(operation));
+  throw new HistoryFormatError(line, `an answer about key ${key}`, excerpt(asWritten(outcome.output)));
 }
 
 function registerValue(value: Edn, mayHaveVersions: boolean): string | null {
@@ -627,10 +673,12 @@ export function registerWords(input: KvInput, output: KvOutput | undefined): str
 
 /** Texts that can be appended to, as in Porcupine's logs. Throws HistoryFormatError. */
 export function textsOf({ operations }: JepsenHistory): TextOperation[] {
+  // Keys that are all texts need no quotes to be told apart.
+  const areTexts = operations.every(({ input: { key } }) => key instanceof Object && 'text' in key);
   return operations.map((operation) => {
     const { input, outcome } = operation;
     const kind = input.kind as TextInput['kind'];
-    const key = textOf(input.key ?? jepsenRegister);
+    const key = (areTexts ? textOf : identityOf)(input.key ?? jepsenRegister);
     if (kind !== 'get' && input.value === null)
       throw new HistoryFormatError(Math.floor(operation.callNs), `a text to ${kind}`, 'nil');
     const asked = { kind, key, value: kind === 'get' ? '' : textOf(input.value) };
@@ -656,16 +704,13 @@ function stepKindOf(verb: Edn | undefined): Step['kind'] | undefined {
 export function transactionsOf({ operations, hasCalls }: JepsenHistory): Transaction[] {
   return operations.map((operation) => {
     const { input, outcome, callNs, returnNs } = operation;
-    const transaction = {
-      ...operation,
-      input: { kind: 'txn', steps: stepsOf(Math.floor(callNs), input.value, input.key) } as const,
-    };
-    const times = hasCalls ? {} : { returnNs: null, returnSequence: null };
-    if (outcome.status !== 'ok') return { ...transaction, ...times, outcome };
+    const asked = { kind: 'txn', steps: stepsOf(Math.floor(callNs), input.value, input.key) } as const;
+    const timed = hasCalls ? operation : { ...operation, returnNs: null, returnSequence: null };
+    if (outcome.status !== 'ok') return changed<typeof asked, readonly Step[]>(timed, asked, outcome);
     const output = hasCalls
       ? stepsOf(Math.floor(returnNs ?? callNs), outcome.output, input.key)
-      : transaction.input.steps;
-    return { ...transaction, ...times, outcome: { status: 'ok', output } };
+      : asked.steps;
+    return changed(timed, asked, { status: 'ok', output });
   });
 }
 
@@ -683,10 +728,10 @@ function stepsOf(line: number, value: Edn, group: Edn | undefined): Step[] {
     const [verb, key, own = null] = step as readonly Edn[];
     const kind = stepKindOf(verb);
     if (kind === undefined || key === undefined || (kind !== 'read' && own === null)) return fail(step);
-    const name = textOf(group === undefined ? key : [group, key]);
+    const name = identityOf(group === undefined ? key : [group, key]);
     return kind === 'read' && Array.isArray(own)
       ? { kind, key: name, value: listOf(own as readonly Edn[]) }
-      : { kind, key: name, value: isAtom(own) ? own : textOf(own) };
+      : { kind, key: name, value: isAtom(own) ? own : identityOf(own) };
   });
 }
 
@@ -696,19 +741,31 @@ function isAtom(value: Edn): value is Value {
 
 /** Long lists are read over and over: they are not copied. */
 function listOf(values: readonly Edn[]): readonly Value[] {
-  return values.every(isAtom) ? values : values.map((each) => (isAtom(each) ? each : textOf(each)));
+  return values.every(isAtom) ? values : values.map((each) => (isAtom(each) ? each : identityOf(each)));
 }
 
-/** Plain data: texts without what tells them from keywords. */
-function plainOf(value: Edn): unknown {
+/** Texts that would be taken for a keyword or a long integer keep their quotes. */
+const mistakable = /^[:"]|^-?\d{16,}$/;
+
+/** Plain data. Sets become arrays; within other values in one order, so that equal ones stay so. */
+function plainOf(value: Edn, isWithin = false): unknown {
   if (value === null || typeof value !== 'object') return value;
-  if ('text' in value) return value.text;
-  if (Array.isArray(value)) return (value as readonly Edn[]).map(plainOf);
-  return new Map([...(value as ReadonlyMap<string, Edn>)].map(([key, each]) => [key, plainOf(each)]));
+  if ('text' in value) return mistakable.test(value.text) ? identityOf(value) : value.text;
+  if (value instanceof Map)
+    return new Map([...(value as ReadonlyMap<string, Edn>)].map(([key, each]) => [key, plainOf(each, true)]));
+  const items = value as readonly Edn[];
+  const ordered =
+    isWithin && isSet(value) ? items.toSorted((a, b) => compareStrings(identityOf(a), identityOf(b))) : items;
+  return ordered.map((each) => plainOf(each, true));
 }
 
-/** Operations of any object. If all that was asked and answered are tuples [key value], there are several. */
-export function callsOf(history: JepsenHistory): ObjectOperation[] {
+/** Whether a verb puts one value in. A counter's add may be answered with the count. */
+function puts(verb: string, model: string): boolean {
+  return verb === 'enqueue' || verb === 'push' || (verb === 'add' && model.endsWith('set'));
+}
+
+/** Operations of any object. If all that was asked and answered are tuples [key value], there are several. Throws HistoryFormatError. */
+export function callsOf(history: JepsenHistory, model: string): ObjectOperation[] {
   const operations = history.operations.some(isFinal)
     ? history.operations.filter((each) => each.input.kind !== 'read' || isFinal(each))
     : history.operations;
@@ -721,33 +778,34 @@ export function callsOf(history: JepsenHistory): ObjectOperation[] {
   const parted = (value: Edn): readonly [Edn | undefined, Edn] =>
     isKeyed ? (value as unknown as [Edn, Edn]) : [undefined, value];
   return operations.map((operation) => {
-    const { input, outcome, process } = operation;
-    const [tuple, value] = parted(input.value);
+    const { input, outcome, client = '' } = operation;
+    if (isKeyed) requireSameKey(operation);
+    const [tuple, called] = parted(input.value);
+    const answered = outcome.status === 'ok' ? parted(outcome.output)[1] : null;
+    const isPut = puts(input.kind, model);
     const key = input.key ?? tuple;
     const call: Call = {
       f: input.kind,
-      value: plainOf(value),
-      by: `process ${process}`,
-      ...(key === undefined ? {} : { key: textOf(key) }),
+      value: plainOf(isPut && tellsValue(called, answered) ? answered : called, isPut),
+      by: client,
+      ...(key === undefined ? {} : { key: identityOf(key) }),
     };
-    if (outcome.status !== 'ok') return { ...operation, input: call, outcome };
-    return {
-      ...operation,
-      input: call,
-      outcome: { status: 'ok', output: plainOf(parted(outcome.output)[1]) },
-    };
+    if (outcome.status !== 'ok') return changed(operation, call, outcome);
+    const isOne = input.kind !== 'read' && input.kind !== 'drain';
+    return changed(operation, call, { status: 'ok', output: plainOf(answered, isOne) });
   });
 }
 
 /** `:dequeue 3`, `:acquire` */
 export function callWords({ f, value, key }: Call, output: unknown): string {
   const shown = output ?? value ?? null;
-  const told = key === undefined ? shown : [key, shown];
-  return told === null ? `:${f}` : `:${f} ${asWritten(ednOf(told))}`;
+  const told = asWritten(ednOf(shown));
+  if (key !== undefined) return `:${f} [${key} ${told}]`;
+  return shown === null ? `:${f}` : `:${f} ${told}`;
 }
 
 function ednOf(value: unknown): Edn {
-  if (typeof value === 'string') return value.startsWith(':') ? value : { text: value };
+  if (typeof value === 'string') return mistakable.test(value) ? value : { text: value };
   if (Array.isArray(value)) return value.map(ednOf);
   if (value instanceof Map)
     return new Map([...(value as ReadonlyMap<string, unknown>)].map(([key, each]) => [key, ednOf(each)]));

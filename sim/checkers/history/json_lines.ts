@@ -72,15 +72,18 @@ export function isJsonLines(text: string): boolean {
   return /^\s*\{\s*"type"\s*:\s*"(?:history|operation|watch|persisted)"/.test(text);
 }
 
+/** A long text in pieces of whole lines, as often as it is asked for: it need never be in memory as one. */
+export type Pieces = () => Iterable<string>;
+
 /** Reads a history out of our JSON lines. Throws HistoryFormatError with line and field. */
-export function parseJsonLines(text: string): EtcdHistory {
+export function parseJsonLines(text: string | Pieces): EtcdHistory {
   const operations: EtcdOperation[] = [];
   return { ...readJsonLines(text, (operation) => operations.push(operation)), operations };
 }
 
 /** The same for who need not keep a million objects: operations are handed over one by one, and all else is returned. */
 export function readJsonLines(
-  text: string,
+  whole: string | Pieces,
   take: (operation: EtcdOperation) => void,
 ): Omit<EtcdHistory, 'operations'> {
   const watches: WatchRecord[] = [];
@@ -89,7 +92,8 @@ export function readJsonLines(
   const seen: number[] = [];
   let clocks: ClockBound | null = null;
   let isFirst = true;
-  const add = (operation: EtcdOperation, line: number): void => {
+  let line = 1;
+  const add = (operation: EtcdOperation): void => {
     const other = seen[operation.id];
     if (other !== undefined)
       throw new HistoryFormatError(
@@ -100,7 +104,7 @@ export function readJsonLines(
     seen[operation.id] = line;
     take(operation);
   };
-  const read = (content: string, line: number): void => {
+  const read = (content: string): void => {
     const fields = parseLine(line, content);
     const type = fields.oneOf('type', lineTypes);
     if (type === 'history') {
@@ -108,7 +112,7 @@ export function readJsonLines(
       if (!isFirst) {
         throw new HistoryFormatError(line, 'the line of type history before all others', 'one behind others');
       }
-    } else if (type === 'operation') add(readOperation(fields), line);
+    } else if (type === 'operation') add(readOperation(fields));
     else if (type === 'watch') watches.push(readWatch(fields));
     else {
       fields.refuseOthers(['type', 'revision', 'request']);
@@ -116,17 +120,18 @@ export function readJsonLines(
     }
   };
   // One by one: a list of a million lines would only be a burden.
-  for (let [line, at] = [1, 0]; at < text.length; line++) {
-    const next = text.indexOf('\n', at);
-    const end = next < 0 ? text.length : next;
-    const usual = usualOperation(text, at);
-    const content = text.slice(at, end);
-    at = end + 1;
-    if (usual !== null) add(usual, line);
-    else if (content.trim() === '') continue;
-    else read(content, line);
-    isFirst = false;
-  }
+  for (const text of typeof whole === 'string' ? [whole] : whole())
+    for (let at = 0; at < text.length; line++) {
+      const next = text.indexOf('\n', at);
+      const end = next < 0 ? text.length : next;
+      const usual = usualOperation(text, at);
+      const content = usual === null ? text.slice(at, end) : '';
+      at = end + 1;
+      if (usual !== null) add(usual);
+      else if (content.trim() === '') continue;
+      else read(content);
+      isFirst = false;
+    }
   return {
     watches,
     ...(persisted.length === 0 ? {} : { persisted }),

@@ -47,7 +47,7 @@ function messageOf(operation: ObjectOperation, key: unknown, told: unknown): Mes
   return {
     operation,
     // As the key of a map a partition is a text, whatever it is elsewhere.
-    key: typeof key === 'string' ? key.replace(/^:/, '') : dataText(key),
+    key: typeof key === 'string' ? key.replace(/^:|^"|"$/g, '') : dataText(key),
     value: dataText(value),
     offset: typeof offset === 'number' ? offset : -1,
   };
@@ -268,7 +268,9 @@ const longForkTally: Tally = {
         reads.filter(([, , value]) => value !== null && value !== undefined).map(([, key]) => dataText(key)),
       );
       const name = keys.sort((a, b) => (a < b ? -1 : Number(a > b))).join();
-      groups.set(name, [...(groups.get(name) ?? []), { operation, seen }]);
+      const group = groups.get(name) ?? [];
+      group.push({ operation, seen });
+      groups.set(name, group);
     }
     return [...groups.values()].flatMap((reads) => {
       const sorted = reads.sort((a, b) => a.seen.size - b.seen.size);

@@ -186,3 +186,115 @@ it.each([
   ];
   expect(judge(lines.map((event) => `{:process 0 :type ${event}}`)).verdict).toBe(verdict);
 });
+
+/** Operations one after the other: the verb, what was asked, and what was answered if that is something else. */
+function inTurn(...operations: readonly (readonly [string, string, string?])[]): string[] {
+  return operations.flatMap(([f, asked, answered = asked]) => [
+    `{:process 0, :type :invoke, :f :${f}, :value ${asked}}`,
+    `{:process 0, :type :ok, :f :${f}, :value ${answered}}`,
+  ]);
+}
+
+describe.each([
+  ['1', '"1"'],
+  [':a', '"a"'],
+  [':a', '":a"'],
+  ['true', '"true"'],
+  ['12345678901234567890', '"12345678901234567890"'],
+  ['{1 2}', '{"1" 2}'],
+])('%s and %s', (a, b) => {
+  const verdictsOf = (history: (other: string) => string[]): string[] =>
+    [a, b].map((other) => judge(history(other)).verdict);
+
+  it('are two keys', () => {
+    const keyed = (type: string, f: string, key: string, value: string): string =>
+      `{:process 0, :type :${type}, :f :${f}, :key ${key}, :value ${value}}`;
+    for (const history of [
+      (other: string) => inTurn(['write', `[${a} 5]`], ['read', `[${other} nil]`]),
+      (other: string) => inTurn(['txn', `[[:append ${a} 5]]`], ['txn', `[[:r ${other} nil]]`]),
+      (other: string) => inTurn(['txn', `[[:write ${a} 5]]`], ['txn', `[[:read ${other} nil]]`]),
+      (other: string) => inTurn(['acquire', `[${a} nil]`], ['acquire', `[${other} nil]`]),
+      (other: string) => [
+        ...['invoke', 'ok'].map((type) => keyed(type, 'put', a, '"x"')),
+        ...['invoke', 'ok'].map((type) => keyed(type, 'get', other, '""')),
+      ],
+    ])
+      expect(verdictsOf(history), history(b).join('\n')).toEqual(['violation', 'linearizable']);
+  });
+
+  it('are two values', () => {
+    for (const history of [
+      (other: string) => inTurn(['write', a], ['read', 'nil', other]),
+      (other: string) =>
+        inTurn(['txn', `[[:append 0 ${a}]]`], ['txn', '[[:r 0 nil]]', `[[:r 0 [${other}]]]`]),
+      (other: string) => inTurn(['enqueue', a], ['dequeue', 'nil', other]),
+      (other: string) => inTurn(['add', a], ['read', 'nil', `#{${other}}`]),
+    ])
+      expect(verdictsOf(history), history(b).join('\n')).toEqual(['linearizable', 'violation']);
+  });
+});
+
+it('1 and "1" are two keys in JSON, too', () => {
+  const lines = (key: string): string[] =>
+    ['"write", "value": [1, 5]', `"read", "value": [${key}, null]`].flatMap((rest) =>
+      ['invoke', 'ok'].map((type) => `{"process": 0, "type": "${type}", "f": ${rest}}`),
+    );
+  expect(['1', '"1"'].map((key) => judge(lines(key)).verdict)).toEqual(['violation', 'linearizable']);
+});
+
+it('a set in a queue is the same in any order', () => {
+  expect(judge(inTurn(['enqueue', '#{1 2}'], ['dequeue', 'nil', '#{2 1}'])).verdict).toBe('linearizable');
+});
+
+describe('an answer that names another value than its call', () => {
+  it.each([
+    ['write', '1', '2', 'read', '2', '1'],
+    ['write', 'nil', '2', 'read', '2', '1'],
+    ['cas', '[nil 1]', '[nil 2]', 'read', '2', '1'],
+    ['enqueue', '1', '2', 'dequeue', '2', '1'],
+    ['add', '1', '2', 'read', '#{2}', '#{1}'],
+    // These name none.
+    ['write', '1', 'nil', 'read', '1', 'nil'],
+    ['enqueue', '1', 'true', 'dequeue', '1', 'true'],
+  ])('counts, as for Knossos: %s %s, answered %s', (f, asked, answered, look, right, wrong) => {
+    const verdicts = [right, wrong].map(
+      (seen) => judge(inTurn([f, asked, answered], [look, 'nil', seen])).verdict,
+    );
+    expect(verdicts).toEqual(['linearizable', 'violation']);
+  });
+
+  it('must be about the same object', () => {
+    expect(() => judge(inTurn(['acquire', '[1 nil]', '[2 nil]']))).toThrow(
+      'line 2: expected an answer about key 1',
+    );
+  });
+});
+
+it('processes may have names; who only tells what it does is no client', () => {
+  const lines = [
+    '{:process :a, :type :invoke, :f :write, :value 1}',
+    '{:process :clocks, :type :info, :f :bump}',
+    '{:process "b", :type :invoke, :f :read}',
+    '{:process :a, :type :ok, :f :write, :value 1}',
+    '{:process "b", :type :ok, :f :read, :value 2}',
+  ];
+  const { operations, violations } = judgeRecorded(parseRecorded(lines.join('\n')), { stepsMax: 10_000 });
+  expect([operations, violations[0]?.sentence]).toEqual([2, expect.stringContaining('by process "b"')]);
+});
+
+it('lists that grow are read as they were written', () => {
+  const lists = ['1 2', '1 2', '1 23', '1 2 3', '1', '1 2 3 4', '1 2 3,5', '1 2 :a', '12', '1 2', ''];
+  const found: unknown[] = [];
+  visitEdn(lists.map((list) => `{:a [:r "x" [${list}]]}`).join('\n'), (value) => found.push(value));
+  const itemsOf = (list: string): unknown[] =>
+    (list.match(/[^ ,]+/g) ?? []).map((each) => Number(each) || each);
+  expect(found).toEqual(lists.map((list) => new Map([[':a', [':r', { text: 'x' }, itemsOf(list)]]])));
+});
+
+it('a long fork is looked for in time that grows with the reads', () => {
+  const lines = Array.from({ length: 60_000 }, () => inTurn(['read', '[[:r 0 nil] [:r 1 nil]]'])).flat();
+  const start = process.cpuUsage();
+  expect(judge(lines).verdict).toBe('linearizable');
+  // It took 30 s when each read copied all before it.
+  expect(process.cpuUsage(start).user).toBeLessThan(6e6);
+}, 60_000);
