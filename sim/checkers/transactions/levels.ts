@@ -98,6 +98,7 @@ const misreads: Readonly<Record<Misread, readonly string[]>> = {
   'dirty update': ['read committed'],
   'incompatible order': ['read committed'],
   internal: ['snapshot isolation'],
+  'non-repeatable read': ['repeatable read'],
   'lost update': ['snapshot isolation', 'repeatable read'],
 };
 
@@ -133,6 +134,8 @@ export interface TransactionReport {
   readonly anomalies: readonly Anomaly[];
   /** Reads of registers that showed what nobody in the history wrote: they say nothing. */
   readonly unwritten: number;
+  /** Keys with writes whose order nobody saw. Where there are some, a level among `holds` may be broken all the same. */
+  readonly unordered: number;
 }
 
 /**
@@ -145,7 +148,7 @@ export function judgeTransactions(
   keys?: KeyOrder,
 ): TransactionReport {
   const graph = new Dependencies(transactions);
-  const { findings, unwritten } = new Versions(graph, keys);
+  const { findings, unwritten, unordered } = new Versions(graph, keys);
   const anomalies = [...findings.values()].map(
     ({ name, sentence, transactions: involved, count }): Anomaly => {
       const more = count > 1 ? ` (the first of ${countText(count)})` : '';
@@ -171,6 +174,7 @@ export function judgeTransactions(
     broken: broken.filter(weakest).map(({ name }) => name),
     anomalies: anomalies.sort((a, b) => rankOf(a) - rankOf(b)),
     unwritten,
+    unordered,
   };
 }
 
@@ -194,12 +198,16 @@ export function checkLevel(
   time: TimeText,
   keys?: KeyOrder,
 ): { readonly check: HistoryCheck; readonly violations: readonly LevelViolation[] } {
-  const { holds, broken, anomalies, unwritten } = judgeTransactions(transactions, time, keys);
+  const { holds, broken, anomalies, unwritten, unordered } = judgeTransactions(transactions, time, keys);
   const breaking = anomalies.filter(({ breaks }) => isBroken(level, breaks));
   const [kept, lost] = [holds, broken].map((names) => (names.length === 0 ? 'nothing' : names.join(' and ')));
   const status = breaking.length > 0 ? 'violated' : 'passed';
   const unknown = unwritten === 0 ? '' : `; ${plural(unwritten, 'read')} of values that nobody here wrote`;
-  const detail = `${plural(transactions.length, 'transaction')}; keeps ${kept}, breaks ${lost}${unknown}`;
+  const open =
+    unordered === 0
+      ? ''
+      : `; as far as can be told, for nobody saw the order of all writes to ${plural(unordered, 'key')}`;
+  const detail = `${plural(transactions.length, 'transaction')}; keeps ${kept}, breaks ${lost}${unknown}${open}`;
   const violations = breaking.map(({ name, breaks, sentence, transactions: involved, picture }, at) => {
     const all = involved.map((each) => transactions[each] as Transaction);
     const lines = told(
@@ -208,7 +216,7 @@ export function checkLevel(
     );
     return {
       sentence: `not ${level} (${name}, which breaks ${breaks.join(' and ')}): ${sentence}`,
-      lines: at === 0 ? [...lines, `What the history keeps: ${kept}.`] : lines,
+      lines: at === 0 ? [...lines, `What the history keeps: ${kept}${open}.`] : lines,
       data: { anomaly: name, breaks, holds, broken, transactions: all.map(({ id }) => id) },
       ...(picture === null ? {} : { picture }),
     };
@@ -253,6 +261,10 @@ function kindOf(graph: Dependencies, { edge }: Link): number {
   return edge < 0 ? -edge : (graph.kind[edge] as number);
 }
 
+function isConcludedFromReads(kind: number): boolean {
+  return (kind & (concluded | process | realtime)) === concluded;
+}
+
 /** Its name, and the weakest levels that forbid it: the first whose rule knows all its edges. */
 function named(kinds: readonly number[]): Pick<Anomaly, 'name' | 'breaks'> {
   const all = kinds.reduce((a, b) => a | b, 0);
@@ -265,10 +277,12 @@ function named(kinds: readonly number[]): Pick<Anomaly, 'name' | 'breaks'> {
   );
   const breaks = levels.filter((each) => each.isolation === isolation?.name && each.strength === strength);
   const several = isApart ? 'G-nonadjacent' : 'G2-item';
-  const without = (all & wr) === 0 ? 'G0' : 'G1c';
+  // Versions that are in this order only because nobody may see a part of a transaction (Bailis et al. 2014).
+  const isFractured = isConcludedFromReads(all);
+  const without = isFractured ? 'fractured read' : (all & wr) === 0 ? 'G0' : 'G1c';
   const name = missed === 0 ? without : missed === 1 ? 'G-single' : several;
   // Repeatable read forbids them all, too, and is weaker than serializable.
-  const isRepeatable = missed > 0 && strength === 0;
+  const isRepeatable = (missed > 0 || isFractured) && strength === 0;
   const others = breaks.filter((each) => !isRepeatable || each.isolation !== 'serializable');
   return {
     name: name + suffix,
@@ -336,8 +350,12 @@ function reasonOf(graph: Dependencies, link: Link, time: TimeText): string {
     .concat(stepsOf(from))
     .some((step) => step.key === key && step.kind === 'append');
   const wrote = isList ? 'appended' : 'wrote';
-  if ((kind & ww) !== 0)
-    return `${second} ${wrote} ${textOf(after)} to ${keyText(key)} behind the ${textOf(before ?? null)} of ${first}`;
+  if ((kind & ww) !== 0) {
+    const behind = `${second} ${wrote} ${textOf(after)} to ${keyText(key)} behind the ${textOf(before ?? null)} of ${first}`;
+    return isConcludedFromReads(kind)
+      ? `${behind} (else somebody missed a write that came before what it read)`
+      : behind;
+  }
   const read = (reader: Transaction): string =>
     `${nameOf(reader)} read ${keyText(key)} as ${textOf(readOf(reader, key, before))}`;
   if ((kind & wr) !== 0) return `${read(to)}, with the ${textOf(before ?? null)} that ${first} ${wrote}`;

@@ -4,8 +4,9 @@
  * A list tells its history: elements are only ever appended, so that whoever reads [1 2 3] has seen the versions [1], [1 2] and [1 2 3], in this
  * order. The longest read of a key is its order; every other read must be the beginning of it. Elements that nobody read come behind.
  *
- * A register tells less. It begins with nothing, and whoever read 1 and then wrote 2 put 2 behind 1. Beyond that versions are ordered by when
- * transactions ran, which counts only for the levels that promise to keep that order, or where each key is assumed to keep it by itself.
+ * A register tells less. It begins with nothing, and whoever read 1 and then wrote 2 put 2 behind 1. From snapshot isolation on, whoever
+ * has read from a transaction finds no key older than that one left it. Beyond that versions are ordered by when transactions ran, which counts
+ * only for the levels that promise to keep that order, or where each key is assumed to keep it by itself.
  *
  * Values are written once per key, else nobody could say whose value was read. What needs no cycle to be wrong is found on the way: reads of
  * what was never written, was taken back, or was not yet whole.
@@ -35,6 +36,7 @@ export type Misread =
   | 'G1b'
   | 'dirty update'
   | 'internal'
+  | 'non-repeatable read'
   | 'lost update';
 
 /** Something that is wrong without a cycle: the first of its name, and how many there are. */
@@ -94,6 +96,10 @@ export class Versions {
   readonly findings = new Map<Misread, Finding>();
   /** Reads of registers that showed what nobody in the history wrote. */
   unwritten = 0;
+  /** Keys with writes whose order nobody saw: every order of these may hold a cycle that is not found. */
+  unordered = 0;
+  /** By transaction, some of those whose writes to registers it read. */
+  private readonly sources = new Map<number, number[]>();
   private readonly graph: Dependencies;
   private readonly keys = new Map<string, Key>();
 
@@ -105,7 +111,7 @@ export class Versions {
     const keys = [...this.keys.values()];
     const lists = keys.filter(({ isList }) => isList === true).map((key) => this.orderOf(key));
     const registers = keys.filter(({ isList }) => isList !== true);
-    for (const key of registers) this.judgeReads(key);
+    for (const key of registers) this.judgeReads(key, assumed !== 'none');
     for (const order of lists) this.addList(order);
     for (const key of registers) this.addRegister(key, assumed !== 'none');
     if (assumed === undefined || assumed === 'none') return;
@@ -367,6 +373,7 @@ export class Versions {
     this.judgeUpdates(key, (read) => lengthOf(read.value));
     // Where reads contradict each other nobody knows the order.
     if (isOne) this.addAppends(order, atEnd);
+    else this.unordered++;
   }
 
   private addAppends({ key, writes, places }: ListOrder, readersOfAll: readonly number[]): void {
@@ -382,6 +389,7 @@ export class Versions {
     const unseen = [...key.writes.values()].filter(
       ({ writer, value }) => graph.committed[writer] === 1 && !places.has(value),
     );
+    if (unseen.some(({ writer }) => writer !== unseen[0]?.writer)) this.unordered++;
     if (previous !== undefined)
       for (const { writer, value } of unseen)
         graph.add(previous.writer, writer, ww, key.name, previous.value, value);
@@ -390,7 +398,8 @@ export class Versions {
 
   // --- registers
 
-  private judgeReads(key: Key): void {
+  private judgeReads(key: Key, isConcluding: boolean): void {
+    let before: { readonly reader: number; readonly value: Value } | undefined;
     for (const read of key.reads) {
       const value = read.value as Value;
       if (value === null) continue;
@@ -402,7 +411,25 @@ export class Versions {
       const write = this.writeOf(key, value, () => read);
       this.judgePassing(key, write ?? undefined, read);
       this.judgeFuture(key, read, (own) => own === value);
+      const { reader, isOutside } = read;
+      if (write === null || write.writer === reader || !isConcluding) continue;
+      // Behind its own write it has seen another's: that, too, came before it.
+      if (!isOutside) this.graph.add(write.writer, reader, wr, key.name, value);
+      if (!isOutside || write.isPassing) continue;
+      const sources = listIn(this.sources, reader);
+      if (sources.length < sourcesMax && !sources.includes(write.writer)) sources.push(write.writer);
+      if (before?.reader === reader && before.value !== value)
+        this.foundBoth(key, reader, before.value, value);
+      before = { reader, value };
     }
+  }
+
+  /** Whichever of the two came first, it has missed a write that it has seen. */
+  private foundBoth(key: Key, reader: number, first: Value, second: Value): void {
+    this.found('non-repeatable read', () => [
+      [reader],
+      `${this.name(reader)} read ${keyText(key.name)} as ${textOf(first)} and then as ${textOf(second)}`,
+    ]);
   }
 
   private addRegister(key: Key, isConcluding: boolean): void {
@@ -424,14 +451,13 @@ export class Versions {
     }
     const installed = this.installedIn(key);
     // What follows nothing else follows the beginning.
-    followers.set(
-      null,
-      installed.filter(({ writer }) => !followed.has(writer)),
-    );
+    const firsts = installed.filter(({ writer }) => !followed.has(writer));
+    followers.set(null, firsts);
+    if (firsts.length > 1 || [...followers.values()].some((all) => all.length > 1)) this.unordered++;
     for (const [seen, writers] of followers)
       graph.addMissed(readers.get(seen) ?? [], writers, key.name, seen);
     this.judgeUpdates(key, (read) => read.value);
-    if (isConcluding) this.addTimes(key, installed, readers);
+    if (isConcluding) this.addConcluded(key, installed, readers, followers);
   }
 
   private installedIn({ writes }: Key): Write[] {
@@ -440,8 +466,13 @@ export class Versions {
     );
   }
 
-  /** The order of versions that the times tell. */
-  private addTimes(key: Key, installed: readonly Write[], readers: ReadonlyMap<Value, number[]>): void {
+  /** The order of versions that reads of other keys and the times tell. `followers`: by version, what those wrote who had read it. */
+  private addConcluded(
+    key: Key,
+    installed: readonly Write[],
+    readers: ReadonlyMap<Value, number[]>,
+    followers: ReadonlyMap<Value, readonly Written[]>,
+  ): void {
     const { graph } = this;
     const touches = new Map<number, Touch>();
     for (const [value, all] of readers)
@@ -449,11 +480,11 @@ export class Versions {
         for (const at of all) if (!touches.has(at)) touches.set(at, { first: value, last: value });
     for (const { writer, value } of installed)
       touches.set(writer, { first: touches.get(writer)?.first ?? value, last: value });
-    const later = versionsByTime(graph, touches);
+    const later = versionsBehind(graph, touches, this.sources, followers);
     const writers = new Map(installed.map((write) => [write.value, write]));
     for (const [value, behind] of later) {
       const own = writers.get(value);
-      for (const how of [process, realtime]) {
+      for (const how of [0, process, realtime]) {
         const next = [...behind].flatMap(([each, by]) => (by === how ? (writers.get(each) ?? []) : []));
         const kind = how | concluded;
         graph.addMissed(readers.get(value) ?? [], next, key.name, value, kind);
@@ -595,18 +626,35 @@ function shortCut(
   return few;
 }
 
-/** Which versions come behind which, and by which order. */
-function versionsByTime(
+/** A transaction of thousands of reads must not make millions of pairs. */
+const sourcesMax = 32;
+
+/**
+ * Which versions come behind which, and the weakest order that says so: none (0), that of processes, or real time. Who read a version and
+ * wrote the next has left no room between them, else an update was lost: what comes behind the one comes behind the other.
+ */
+function versionsBehind(
   graph: Dependencies,
   touches: ReadonlyMap<number, Touch>,
+  sources: ReadonlyMap<number, readonly number[]>,
+  followers: ReadonlyMap<Value, readonly Written[]>,
 ): Map<Value, Map<Value, number>> {
   const later = new Map<Value, Map<Value, number>>();
-  inTurn(graph, touches, (_earlier, value, _later, next, how) => {
+  const add = (value: Value, next: Value, how: number): void => {
     if (value === next) return;
     let known = later.get(value);
     if (known === undefined) later.set(value, (known = new Map()));
-    if (known.get(next) !== process) known.set(next, how);
-  });
+    known.set(next, Math.min(how, known.get(next) ?? how));
+  };
+  for (const [at, { first }] of touches)
+    for (const source of sources.get(at) ?? []) {
+      const left = touches.get(source)?.last ?? first;
+      if (left === first) continue;
+      add(left, first, 0);
+      const [follower] = followers.get(left) ?? [];
+      if (follower !== undefined && follower.writer !== at) add(follower.value, first, 0);
+    }
+  inTurn(graph, touches, (_earlier, value, _later, next, how) => add(value, next, how));
   return later;
 }
 

@@ -76,7 +76,9 @@ describe('isolation levels', () => {
       for (const level of levelNames) {
         const [wanted, found] = [sizeOf(level) < Infinity, isBroken(level, breaks)];
         // Registers, and appends that nobody read, leave the order open: then nothing that is kept may be called broken.
-        if ((found || isCertain) && found !== wanted) expect.fail(`${level}, ${where()}`);
+        // Whatever is missed, the report has said that it can't be sure.
+        if ((found || isCertain || report.unordered === 0) && found !== wanted)
+          expect.fail(`${level}, ${where()}`);
         broken += wanted ? 1 : 0;
         missed += wanted && !found ? 1 : 0;
       }
@@ -92,7 +94,7 @@ describe('isolation levels', () => {
       }
     }
     expect(broken).toBeGreaterThan(100);
-    expect(missed / broken).toBeLessThan(0.03);
+    expect(missed / broken).toBeLessThan(0.006);
   });
 
   it.each(keyOrders.filter((keys) => keys !== 'none'))(

@@ -353,3 +353,25 @@ describe('what is assumed of keys', () => {
     expect(() => told(whole(0, '[:w x 1]'), { keys: 'wfr', model: 'multi-register' })).toThrow(refusal);
   });
 });
+
+describe('registers whose order nobody saw', () => {
+  it.each([
+    [
+      'who reads two versions has missed one',
+      'ok [[:w x 1]]\nok [[:w x 2]]\nok [[:r x 1] [:r x 2]]',
+      'snapshot isolation, repeatable read',
+    ],
+    [
+      'who reads from another finds nothing older than that left',
+      'ok [[:w x 1] [:w y 1]]\nok [[:w x 2] [:w y 2]]\nok [[:r x 1] [:r y 2]]',
+      'snapshot isolation, repeatable read',
+    ],
+    [
+      'no write comes between a read and the write behind it',
+      'ok [[:w x 1] [:w y 1]]\nok [[:r x 1] [:w x 2] [:w y 2]]\nok [[:r y 1] [:w x 3]]',
+      'snapshot isolation, repeatable read',
+    ],
+  ])('%s', (_name, written, broken) => {
+    expect(judged(written).broken).toBe(broken);
+  });
+});
