@@ -2,6 +2,7 @@
  * `detcd check`: judges files of histories (sim/checkers/judge.ts), or runs a scenario twice here and once in a new process and compares
  * the digests.
  */
+import { constants } from 'node:buffer';
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -12,6 +13,7 @@ import { packageRoot } from '../../core/real/config/package_root.ts';
 import { printError } from '../../core/real/host/printing.ts';
 import { HistoryFormatError } from '../../sim/checkers/history/file_reading.ts';
 import type { EtcdOperation, WatchRecord } from '../../sim/checkers/history/etcd_history.ts';
+import { isJsonLines } from '../../sim/checkers/history/json_lines.ts';
 import {
   joinClients,
   parseRobustnessOperations,
@@ -25,6 +27,7 @@ import {
   modelNames,
   parseRecorded,
   type Recorded,
+  recordedLines,
 } from '../../sim/checkers/judge.ts';
 import type { Budget } from '../../sim/checkers/linearizability/model.ts';
 import { pictureSvg } from '../../sim/checkers/transactions/levels.ts';
@@ -197,6 +200,9 @@ function printFile({ file, judgement }: JudgedFile, explain: boolean, style: Sty
   const { verdict, operations, form, checks, violations } = judgement;
   const [mark, colour] = marks[verdict];
   print(`${style(mark, colour)}  ${file}  ${style(`${plural(operations, 'operation')}, ${form}`, 'dim')}`);
+  // How far transactions get, and how sure that is, is more than the verdict says.
+  for (const { name, status, detail } of checks)
+    if (name === 'isolation' && status === 'passed') print(wrapped(detail, '  '));
   if (verdict === 'unknown') {
     for (const { name, status, detail } of checks)
       if (status === 'unknown') print(wrapped(`${name}: ${detail}`, '  '));
@@ -233,9 +239,7 @@ interface RefusedFile {
 /** Reads and judges one file, `-` (the standard input), or one folder of reports of etcd's robustness suite. */
 function checkFile(path: string, options: JudgeOptions): JudgedFile | RefusedFile {
   try {
-    const recorded = isFolder(path)
-      ? readReports(path)
-      : readOpened(path, (bytes) => parseRecorded(bytes.toString('utf8'), requireRoom));
+    const recorded = isFolder(path) ? readReports(path) : readOpened(path, recordedIn);
     return { file: path, recorded, judgement: judgeRecorded(recorded, options) };
   } catch (error) {
     if (error instanceof JudgeError || error instanceof HistoryFormatError)
@@ -245,6 +249,23 @@ function checkFile(path: string, options: JudgeOptions): JudgedFile | RefusedFil
     if (said === null) throw error;
     return { file: path, error: said };
   }
+}
+
+/** Few enough to stay in the processor's cache. */
+const pieceBytes = 1 << 16;
+
+/** Our own lines are decoded piece by piece, which halves the memory. What is too long for one text is refused like any other file. */
+function recordedIn(bytes: Buffer): Recorded {
+  // A mark of the byte order passes for white space, but is no JSON.
+  const isOurs = bytes[0] !== 0xef && isJsonLines(bytes.toString('utf8', 0, pieceBytes));
+  if (!isOurs || bytes.length > constants.MAX_STRING_LENGTH)
+    return parseRecorded(bytes.toString('utf8'), requireRoom);
+  return recordedLines(function* () {
+    for (let start = 0, end = 0; start < bytes.length; start = end) {
+      end = bytes.indexOf('\n', start + pieceBytes) + 1 || bytes.length;
+      yield bytes.toString('utf8', start, end);
+    }
+  });
 }
 
 /** Node ends without a word of ours when its heap is full. Judging takes about half as much again as the history. */

@@ -335,3 +335,26 @@ describe('detcd check of sessions and recipes', () => {
     expect(detcdHere('check', written('odd.jsonl', [first, { type: 'x' }])).code).toBe(2);
   });
 });
+
+describe('detcd check of long and of uncertain histories', () => {
+  it('counts lines over all the pieces in which it reads', () => {
+    const long = realStoreHistory({ ...shape, operations: 2000 }, drawFrom(3));
+    const text = writeJsonLines({ operations: long, watches: [] });
+    writeFileSync(file('pieces.jsonl'), `${text}{"type":"operation"}`);
+    const { err } = detcdHere('check', file('pieces.jsonl'));
+    expect(err).toContain(`line ${text.split('\n').length}: expected`);
+  });
+
+  it.each([
+    ['[:r 0 1]', false],
+    ['', true],
+  ])('says which level is kept, and whether that is certain: %j', (read, isOpen) => {
+    const lines = ['[:w 0 1]', `${read} [:w 0 2]`].flatMap((steps) =>
+      ['invoke', 'ok'].map((type) => `{:process 0, :type :${type}, :f :txn, :value [${steps}]}`),
+    );
+    writeFileSync(file('blind.edn'), lines.join('\n'));
+    const said = detcdHere('check', file('blind.edn')).out.replaceAll(/\s+/g, ' ');
+    expect(said).toContain('keeps strict serializable');
+    expect(said.includes('as far as can be told')).toBe(isOpen);
+  });
+});
