@@ -54,7 +54,7 @@ export function checkLinearizability(
       couldExplain,
     }));
   // That pass has seen that nobody names a revision.
-  const revisions = checkRevisions(byCalls === null ? history : [], options);
+  const revisions = checkRevisions(byCalls === null && history.some(namesRevision) ? history : [], options);
   const verdict = revisions.violations.length > 0 ? 'violation' : judged.verdict;
   const revisionCheck: HistoryCheck = {
     ...revisionGuarantee,
@@ -71,7 +71,7 @@ export function checkLinearizability(
 
 /** Keys whose values were each written once, without a search. Null: it takes one, or an explanation. */
 function judgeAtOnce(history: readonly KvOperation[], options: CheckOptions): LinearizabilityReport | null {
-  const registers = registersOf(history);
+  const registers = beginsWithRepeats(history) ? null : registersOf(history);
   if (registers === null) return null;
   let count = 0;
   const linearizations = [];
@@ -83,6 +83,19 @@ function judgeAtOnce(history: readonly KvOperation[], options: CheckOptions): Li
     count += operations.count;
   }
   return passed(linearizations, count, options);
+}
+
+/** Operations that show soon enough whether values come again. */
+const sampled = 256;
+
+/** Saves making columns of a whole history in vain. */
+function beginsWithRepeats(history: readonly KvOperation[]): boolean {
+  const puts = history
+    .slice(0, sampled)
+    .flatMap(({ input, outcome }) =>
+      input.kind === 'put' && outcome.status === 'ok' ? [JSON.stringify([input.key, input.value])] : [],
+    );
+  return new Set(puts).size < puts.length;
 }
 
 function passed(
