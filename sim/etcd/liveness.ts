@@ -359,7 +359,7 @@ function forgotten(
   const [oldest] = openV2Calls.values();
   return oldest === undefined || oldest.cameNs > lateNs
     ? []
-    : [`n${number} leaves a v2 call unanswered, and its time is over`];
+    : [`n${number} leaves v2 call ${oldest.call} unanswered, and its time is over`];
 }
 
 /** Watches that have asked to hear of the revision when nothing happens, and have heard nothing for more than two intervals of calm. */
