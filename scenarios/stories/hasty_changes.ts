@@ -30,9 +30,11 @@ function* twoChanges(story: Story, leader: number, heir: number): Script<readonl
   const chosen = grows ? story.some(2, spares) : story.some(2, story.others(leader));
   // What both ask for is refused the second time: when it is applied, for neither member knew of the other's.
   if (random.chance(1, 4)) chosen.fill(chosen[0] ?? leader);
+  // So is the second of two learners.
+  const addition = random.chance(1, 4) ? 'addLearner' : 'addMember';
   for (const [position, member] of chosen.entries()) {
     const via = position === 0 || story.leader() === 0 ? leader : story.leader();
-    story.ask(grows ? 'addMember' : 'removeMember', member, via);
+    story.ask(grows ? addition : 'removeMember', member, via);
     if (position === 0) yield* between(story, leader, heir);
   }
   return grows ? [...new Set(chosen)] : [];

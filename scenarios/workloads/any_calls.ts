@@ -7,6 +7,7 @@
  * it is written. What they write are keys of their own, few and close together, so that they meet; they read and watch those of others, too. Their
  * answers are judged by what every history is held to (sim/checkers).
  */
+import type { RequestOp } from '../../core/api/kv.ts';
 import { type ClientRequest, isAuthRequest, type RequestKind, requestKinds } from '../../core/api/rpcs.ts';
 import type { ByteString } from '../../core/base/bytes.ts';
 import type { WatchHandle } from '../../core/client/api.ts';
@@ -47,7 +48,9 @@ const everything: Mix = {
  */
 const manyWatches: Mix = { watch: 3, put: 1 };
 const manyLeases: Mix = { lease_grant: 5, lease_revoke: 2, put: 1 };
-const mixes = [manyWatches, manyLeases, ...Array.from({ length: 8 }, () => everything)];
+/** Its txns only read: those take no way through the log, and hardly any that is drawn is one. */
+const manyReads: Mix = { txn: 3, put: 1 };
+const mixes = [manyWatches, manyLeases, manyReads, ...Array.from({ length: 7 }, () => everything)];
 const manyMax = 24;
 
 /** What gives rights comes more often than what takes them, so that some add up. */
@@ -114,7 +117,8 @@ class AnyCalls extends Traffic {
     // A new value among the last ones: some writes are told apart by their revisions alone.
     this.values.splice(0, 1, this.values[1] ?? bytes(''), bytes(this.value()));
     this.values.length = 2;
-    const request = this.withLease(anyClientRequest(this.random, { ...this.options(), kinds: [kind] }));
+    const drawn = this.withLease(anyClientRequest(this.random, { ...this.options(), kinds: [kind] }));
+    const request = this.mix === manyReads ? this.onlyReading(drawn) : drawn;
     if (kind === 'lease_keep_alive') yield* this.untilLate();
     const callNs = yield* etcd.now();
     const outcome = yield* etcd.call(request);
@@ -126,6 +130,17 @@ class AnyCalls extends Traffic {
       const { ID: id, TTL } = response.lease_grant;
       this.lease = { id, endNs: callNs + TTL * nsPerSecond };
     }
+  }
+
+  private onlyReading(request: ClientRequest): ClientRequest {
+    if (request.kind !== 'txn') return request;
+    const read = (): RequestOp => {
+      const drawn = anyClientRequest(this.random, { ...this.options(), kinds: ['range'] });
+      const { range } = drawn as Extract<RequestOp, { readonly kind: 'range' }>;
+      return { kind: 'range', range: { ...range, serializable: this.random.chance(1, 2) } };
+    };
+    const { compare, success, failure } = request.txn;
+    return { kind: 'txn', txn: { compare, success: success.map(read), failure: failure.map(read) } };
   }
 
   /** Most leases are new and end soon. */

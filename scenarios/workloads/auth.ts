@@ -290,16 +290,12 @@ function* readBehind(trespasser: Trespasser): Script {
   for (const { key } of found.response.kvs) noteAttempt(trespasser, 'read', text(key), { callNs, returnNs });
 }
 
-/** The same by a watch. Permissions are looked at when it begins. */
-function* watchBehind(trespasser: Trespasser): Script {
-  const { etcd, random } = trespasser.client;
-  const callNs = yield* etcd.now();
-  const watch = yield* etcd.watch({ key: bytes(trespasser.keys[0] ?? ''), range_end: endOfKeys });
-  const heard = yield* watch.next(random.between(50, 300));
+/** The same by a watch, which is refused as a whole: no role has all that lies behind a guarded key. */
+function* watchBehind({ client, user, keys }: Trespasser): Script {
+  const watch = yield* client.etcd.watch({ key: bytes(keys[0] ?? ''), range_end: endOfKeys });
+  const heard = yield* watch.next(client.random.between(50, 300));
   yield* watch.cancel();
-  if (heard?.kind !== 'events') return;
-  const returnNs = yield* etcd.now();
-  for (const { kv } of heard.events) noteAttempt(trespasser, 'read', text(kv.key), { callNs, returnNs });
+  if (heard?.kind === 'events') client.note('overreach', { user, kind: 'watch' });
 }
 
 /** The pair before, from a put in a txn. */

@@ -23,7 +23,7 @@ import type { AuthAnswer } from '../../core/store/auth/errors.ts';
 import { type AuthInfo, SimpleTokens, type TokenGrant } from '../../core/store/auth/tokens.ts';
 import { inRange } from '../checkers/history/etcd_history.ts';
 import type { Guarantee } from '../checkers/linearizability/report.ts';
-import { storedLeases } from './audit.ts';
+import { storedLeases, type TokenHolder } from './audit.ts';
 
 export const answerGuarantees = {
   neededRefusals: {
@@ -280,30 +280,41 @@ function knownMembers({ membership, ids }: MemberState): string[] {
     );
 }
 
+interface TokenHost {
+  passwordOf(username: ByteString): ByteString | undefined;
+  /** Of each token that comes: whether the member knows it, and what the book says. */
+  onAsked(isKnown: boolean, isOver: boolean): void;
+}
+
 /** A process' tokens, and beside them a book of those that must still be good: given out here, used in time, and ended by nobody. */
 export class BookedTokens extends SimpleTokens {
   private readonly lastsNs: number;
-  private readonly onAsked: (isKnown: boolean, isOver: boolean) => void;
-  private readonly book = new Map<ByteString, { readonly username: ByteString; usedNs: number }>();
+  private readonly host: TokenHost;
+  private readonly book = new Map<ByteString, TokenHolder & { usedNs: number }>();
 
-  /** `onAsked` is told of each token whether the member knows it, and what the book says. */
-  constructor(random: Random, ttlSeconds: number, onAsked: (isKnown: boolean, isOver: boolean) => void) {
+  constructor(random: Random, ttlSeconds: number, host: TokenHost) {
     super(random, ttlSeconds);
     this.lastsNs = ttlSeconds * nsPerSecond;
-    this.onAsked = onAsked;
+    this.host = host;
+  }
+
+  /** Of all that nobody has ended, whether their time is over or not. */
+  get holders(): TokenHolder[] {
+    return [...this.book.values()];
   }
 
   override assign(grant: TokenGrant): AuthAnswer<ByteString> {
     const answer = super.assign(grant);
     const { username, nowNs: usedNs } = grant;
-    if (this.enabled && answer.kind !== 'refused') this.book.set(answer.value, { username, usedNs });
+    if (this.enabled && answer.kind !== 'refused')
+      this.book.set(answer.value, { username, password: this.host.passwordOf(username), usedNs });
     return answer;
   }
 
   override info(token: ByteString, revision: number, nowNs: number): AuthInfo | null {
     const info = super.info(token, revision, nowNs);
     const booked = this.book.get(token);
-    this.onAsked(info !== null, booked === undefined || nowNs - booked.usedNs >= this.lastsNs);
+    this.host.onAsked(info !== null, booked === undefined || nowNs - booked.usedNs >= this.lastsNs);
     if (info !== null && booked !== undefined) booked.usedNs = nowNs;
     return info;
   }

@@ -30,6 +30,7 @@ import { decodeMessage, decodeRequest } from '../../core/api/wire.ts';
 import { type ByteString, emptyByteString, fromText } from '../../core/base/bytes.ts';
 import { ProtobufError, ProtobufWriter } from '../../core/base/protobuf.ts';
 import { makeV2Request, type V2Request } from '../../core/store/v2/request.ts';
+import { cleanPath } from '../../core/store/v2/tree.ts';
 import type { RandomStream } from '../world/random.ts';
 
 /** What callers may say; all of it may be left out. */
@@ -353,7 +354,7 @@ export function anyV2Request(random: RandomStream, options: AnyRequestOptions = 
   const names = Array.from({ length: levels }, () => random.pick(hurts() ? hurtingBytes : keys.slice(0, 3)));
   return makeV2Request({
     method: random.pick(texts('PUT', 'PUT', 'POST', 'DELETE', 'QGET')),
-    path: ['/1', ...names].join('/') as ByteString,
+    path: `/1${cleanPath(`/${names.join('/')}` as ByteString)}` as ByteString,
     val: text(),
     dir: maybe(),
     prevValue: maybe() ? text() : emptyByteString,

@@ -9,18 +9,19 @@
  * reading all keys or pages is looked at once, when the run is over.
  */
 import { AssertionError } from '../../core/base/assert.ts';
-import { emptyByteString } from '../../core/base/bytes.ts';
+import { type ByteString, emptyByteString } from '../../core/base/bytes.ts';
 import { isOfTheDisk } from '../../core/server/apply.ts';
 import type { MemberConfig } from '../../core/server/config.ts';
-import { Alarms, type MemberState } from '../../core/server/state.ts';
-import type { Configuration } from '../../core/raft/membership.ts';
+import type { Member } from '../../core/server/member.ts';
+import { Alarms, memberJson, type MemberState } from '../../core/server/state.ts';
 import type { Backend } from '../../core/storage/backend/backend.ts';
 import { Buckets } from '../../core/storage/backend/bucket_names.ts';
-import { type AuthState, namesOf, readAuthState } from '../../core/store/auth/records.ts';
+import { type AuthState, namesOf, readAuthState, rootName } from '../../core/store/auth/records.ts';
 import { decodeLease, type Lease } from '../../core/store/lease/lease.ts';
 import { noLease, parseRevisionKey } from '../../core/store/mvcc/revision.ts';
 import type { MvccStore } from '../../core/store/mvcc/store.ts';
 import type { Guarantee } from '../checkers/linearizability/report.ts';
+import type { KnownMember } from './quorums.ts';
 
 export const auditGuarantees = {
   audited: {
@@ -35,12 +36,21 @@ type Tell = (invariant: 'audited', sentence: string, members: readonly number[])
 /** What is held, a line for each thing. */
 type Inventory = readonly string[];
 
+/** By entry: what the first one held who was audited there. */
+type Seen = Map<number, { readonly member: number; readonly held: Inventory }>;
+
+/** Whom a token was given to, and the hash of the password that he had then. */
+export interface TokenHolder {
+  readonly username: ByteString;
+  readonly password: ByteString | undefined;
+}
+
 export class Audit {
   private readonly nameOf: (member: number) => string;
   private readonly tell: Tell;
   private readonly looked: Record<'audited', number>;
-  /** By entry: what the first one held who was audited there. */
-  private readonly seen = new Map<number, { readonly member: number; readonly held: Inventory }>();
+  private readonly inventories: Seen = new Map();
+  private readonly trees: Seen = new Map();
 
   constructor(nameOf: (member: number) => string, tell: Tell, looked: Record<'audited', number>) {
     this.nameOf = nameOf;
@@ -48,18 +58,53 @@ export class Audit {
     this.looked = looked;
   }
 
-  /** Between two inputs of a member whose disk has done nothing wrong. */
-  look(state: MemberState, config: MemberConfig): void {
+  /** Between two inputs of a member whose disk has done nothing wrong. `tokens`: those that it knows. */
+  look(member: Member, config: MemberConfig, tokens: readonly TokenHolder[]): void {
+    const { state } = member;
+    if (state === null) return;
+    const { index } = state.consistentIndex.position;
     const held = inventoryOf(state.lessor.list(), state.auth.records, state.alarms, config);
-    this.onInventory(config.id, state.consistentIndex.position.index, held, storedIn(state.backend, config));
+    this.onInventory(config.id, index, held, storedIn(state.backend, config));
+    const loose = looseEnd(state.auth.records, tokens);
+    if (loose !== null) this.tell('audited', `on ${this.nameOf(config.id)} ${loose}`, [config.id]);
+    // Raft takes a snapshot's voters before the member has installed it.
+    if (member.appliedIndex === member.commitIndex) this.lookAtMembers(member, state, config.id);
+    // These follow the log that is replayed, not the backend. As in etcd, a snapshot has no name that its member has not published.
+    const tree = [
+      `v2 index ${state.v2.currentIndex}`,
+      ...state.membership.list().map((each) => `member ${memberJson({ ...each, name: '' }, state.ids)}`),
+    ];
+    this.agree(this.trees, config.id, member.appliedIndex, tree);
+  }
+
+  /** Raft says twice who votes, and the member once more. */
+  private lookAtMembers(member: Member, { membership }: MemberState, id: number): void {
+    const status = member.status();
+    if (status === null) return;
+    const name = this.nameOf(id);
+    const part = (each: KnownMember): string => `${each.isLearner ? 'learner' : 'voter'} ${each.id}`;
+    const listed = [`${name}'s list of members`, membership.list().map(part)] as const;
+    const { voters, learners } = status.config;
+    const counted = [...voters.map((each) => `voter ${each}`), ...learners.map((each) => `learner ${each}`)];
+    this.compare(id, [`${name}'s raft`, counted], listed);
+    if (status.role === 'leader') this.compare(id, [`${name}'s progress`, status.progress.map(part)], listed);
   }
 
   onInventory(member: number, index: number, held: Inventory, stored: Inventory): void {
     const name = this.nameOf(member);
     this.compare(member, [`${name}'s memory`, held], [`${name}'s backend`, stored]);
-    const first = this.seen.get(index);
-    if (first === undefined) this.seen.set(index, { member, held });
-    else this.compare(member, [`${name} at entry ${index}`, held], [this.nameOf(first.member), first.held]);
+    this.agree(this.inventories, member, index, held);
+  }
+
+  private agree(seen: Seen, member: number, index: number, held: Inventory): void {
+    const first = seen.get(index);
+    if (first === undefined) seen.set(index, { member, held });
+    else
+      this.compare(
+        member,
+        [`${this.nameOf(member)} at entry ${index}`, held],
+        [this.nameOf(first.member), first.held],
+      );
   }
 
   /** A heap or a tree that is out of order is mostly in order again before anything is looked for in it. */
@@ -75,10 +120,11 @@ export class Audit {
   }
 
   /** All that can be looked at, when it has applied all that there is. */
-  lookAtAll(state: MemberState, config: MemberConfig, { voters, learners }: Configuration): void {
-    const { lessor, store, membership, backend } = state;
+  lookAtAll(member: Member, config: MemberConfig, tokens: readonly TokenHolder[]): void {
+    if (member.state === null) return;
+    const { lessor, store, backend } = member.state;
     const name = this.nameOf(config.id);
-    this.look(state, config);
+    this.look(member, config, tokens);
     const attached = lessor
       .list()
       .flatMap(({ id, keys }) => [...keys].map((key) => `key ${key} on lease ${id}`));
@@ -87,11 +133,6 @@ export class Audit {
       .kvs.filter(({ lease }) => lease !== noLease)
       .map(({ key, lease }) => `key ${key} on lease ${lease}`);
     this.compare(config.id, [`${name}'s lessor`, attached], [`${name}'s store`, leased]);
-    const counted = [...voters.map((id) => `voter ${id}`), ...learners.map((id) => `learner ${id}`)];
-    const listed = membership
-      .list()
-      .map(({ id, isLearner }) => (isLearner ? `learner ${id}` : `voter ${id}`));
-    this.compare(config.id, [`${name}'s raft`, counted], [`${name}'s list of members`, listed]);
     if (!store.compacting)
       this.compare(config.id, [`${name}'s index`, indexed(store)], [`${name}'s backend`, changesIn(backend)]);
     const wrong = wrongIn(backend);
@@ -108,6 +149,16 @@ export class Audit {
         return this.tell('audited', `${holder} has ${alone}, and ${other} has not`, [member]);
     }
   }
+}
+
+/** What names a user or a role that is gone: it would count again for the next one of that name. */
+function looseEnd({ users, roles }: AuthState, tokens: readonly TokenHolder[]): string | null {
+  for (const name of namesOf(users)) {
+    const gone = users.get(name)?.roles.find((role) => role !== rootName && roles.get(role) === undefined);
+    if (gone !== undefined) return `user ${name} has the role ${gone}, which is gone`;
+  }
+  const stale = tokens.find(({ username, password }) => users.get(username)?.password !== password);
+  return stale === undefined ? null : `a token of ${stale.username} has outlived his password`;
 }
 
 type StoredLease = Pick<Lease, 'id' | 'ttl' | 'remainingTtl'>;

@@ -26,6 +26,11 @@ export const conductGuarantees = {
     guarantee:
       'Nobody stands for election before it has applied every change of the members that it knows to be committed (etcd: pending configuration changes).',
   },
+  upToDateVotes: {
+    name: 'votes go to logs that are up to date',
+    guarantee:
+      'Nobody votes, or says that it would, for a candidate whose log is behind its own (Raft paper 5.4.1).',
+  },
   singleChanges: {
     name: 'one change of the members at a time',
     guarantee:
@@ -160,6 +165,8 @@ export class Conduct {
   private readonly shown: { readonly term: number; index: number }[] = [];
   /** Who was asked by whom about which term, at a time when it had no leader to keep. */
   private readonly mayAgree = new Set<string>();
+  /** The same, by a log that was not behind its own. */
+  private readonly upToDate = new Set<string>();
   /** By member, over all its starts: the entries for which it has answered, by the ids of their proposals. */
   private readonly proposals: Map<number, number>[] = [];
   /** By lease: what its client was last promised. */
@@ -252,15 +259,12 @@ export class Conduct {
     else if (shown.term === term) shown.index = Math.max(shown.index, index);
   }
 
-  /** Such an append has moved its commit index. What it has behind the append may be left from another term. */
-  onFollowerCommit(member: number, commitIndex: number, shownIndex: number): void {
+  /** The commit index of who does not lead has moved. `toldIndex`: the highest that a leader has told it for entries that it was shown. */
+  onCommitLearnt(member: number, commitIndex: number, toldIndex: number): void {
     this.looked.shownEntries++;
-    if (commitIndex <= shownIndex) return;
-    this.tell(
-      'shownEntries',
-      `${this.nameOf(member)} commits entry ${commitIndex} by an append that ends at ${shownIndex}`,
-      [member],
-    );
+    if (commitIndex <= toldIndex) return;
+    const sentence = `${this.nameOf(member)} commits entry ${commitIndex}, and was told so of none beyond ${toldIndex}`;
+    this.tell('shownEntries', sentence, [member]);
   }
 
   /** It acknowledges an entry that it does not know to be committed. */
@@ -304,6 +308,15 @@ export class Conduct {
     this.tell('syncedStart', sentence, [member]);
   }
 
+  /** A name may reach the platter before the bytes that were written earlier (Pillai et al. 2014). */
+  onNamed(member: number, path: string, isUnsynced: boolean): void {
+    this.looked.bootableDisk++;
+    if (isUnsynced)
+      this.tell('bootableDisk', `${this.nameOf(member)} gives ${path} its name before it is synced`, [
+        member,
+      ]);
+  }
+
   /** `found`: what a start finds on a copy of its disk after a power loss, or why there is none. */
   onRehearsed(member: number, did: string, owed: Start, found: Start | string): void {
     this.looked.bootableDisk++;
@@ -326,6 +339,19 @@ export class Conduct {
     if (heardNs >= leaderTrustedNs) return;
     const sentence = `${this.nameOf(member)} votes for ${this.nameOf(candidate)} in term ${term}, ${Math.round(heardNs / nsPerMs)} ms after it heard from its leader`;
     this.tell('leaderStays', sentence, [member]);
+  }
+
+  /** A member is asked for a vote or pre-vote by one whose log is at least as up to date as its own. */
+  onUpToDate(member: number, candidate: number, term: number): void {
+    this.upToDate.add(`${member} ${candidate} ${term}`);
+  }
+
+  /** It gives that. One such vote elects nobody, so leader completeness seldom tells. */
+  onAgreed(member: number, candidate: number, term: number): void {
+    this.looked.upToDateVotes++;
+    if (this.upToDate.has(`${member} ${candidate} ${term}`)) return;
+    const sentence = `${this.nameOf(member)} is for ${this.nameOf(candidate)} in term ${term}, whose log is behind its own`;
+    this.tell('upToDateVotes', sentence, [member]);
   }
 
   /** A member stands for election by itself. `heardNs` as above; `isUnasked`: it has raised its term without the pre-vote that it owes. */

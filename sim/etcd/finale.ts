@@ -271,16 +271,9 @@ function up({ processes, members }: Cluster): Up[] {
 }
 
 function auditAll(cluster: Cluster): void {
-  for (const { member, disk, config } of cluster.processes) {
-    const { state = null, configuration = null } = member ?? {};
-    if (
-      state !== null &&
-      configuration !== null &&
-      disk.faultsHit === 0 &&
-      cluster.members.includes(config.id)
-    )
-      cluster.world.invariants.audit.lookAtAll(state, config, configuration);
-  }
+  for (const { member, disk, config, tokenHolders } of cluster.processes)
+    if (member !== null && disk.faultsHit === 0 && cluster.members.includes(config.id))
+      cluster.world.invariants.audit.lookAtAll(member, config, tokenHolders);
   cluster.noteViolations();
 }
 

@@ -558,7 +558,7 @@ class Chores {
       // A disk that is fast again may still be at a sync of its slow days; one that did wrong may hold any files.
       if (member === null || disk.busyUntilNs > nowNs + lookEveryNs || disk.faultsHit > 0) continue;
       invariants.looked.housekeeping++;
-      if (member.state !== null) invariants.audit.look(member.state, config);
+      invariants.audit.look(member, config, process.tokenHolders);
       const hasApplied = member.appliedIndex !== this.appliedIndexes[number];
       this.appliedIndexes[number] = member.appliedIndex;
       for (const { waitsMs, undone } of chores) {

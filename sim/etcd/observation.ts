@@ -29,6 +29,7 @@ import type { VirtualDisk } from '../world/disk/disk.ts';
 import type { CrashMode } from '../world/disk/faults.ts';
 import { diskAfterCrash } from '../world/disk/image.ts';
 import type { RandomStream } from '../world/random.ts';
+import type { TokenHolder } from './audit.ts';
 import { type Start, unreadableIn } from './conduct.ts';
 import { inSnapshot } from './invariants.ts';
 import type { KnownMember } from './quorums.ts';
@@ -72,7 +73,9 @@ export interface WatchedProcess {
   readonly heardNs: number;
   /** The last message tells it to stand for election, or asks for its vote, because the leader wants it so. */
   readonly isHandedOver: boolean;
-  readonly tokens: { readonly size: number } | null;
+  readonly tokenHolders: readonly TokenHolder[];
+  /** The highest commit index that a leader has told it since its start. */
+  readonly toldCommit: number;
   readonly logBytes: number;
   appliedRevision: number;
 }
@@ -270,7 +273,7 @@ export class Observation implements MemberObserver {
     // The backend that came with it holds this much.
     world.invariants.upkeep.onRestored(process.number, index);
     this.knowsCompactions = false;
-    world.invariants.audit.onInstalled(process.number, process.tokens?.size ?? 0);
+    world.invariants.audit.onInstalled(process.number, process.tokenHolders.length);
     world.trace.add(Kind.snapshotInstalled, process.number, process.cause, index, term, revision);
     world.onMoment('snapshotInstalled', process.number);
     world.v2Watches.storeReplaced(process.number, process.member?.state?.v2.currentIndex ?? 0);
@@ -381,6 +384,7 @@ export class Observation implements MemberObserver {
       }
     }
     seen.vote = vote;
+    const hasCounted = role === 'leader' || seen.role === 'leader' || seen.commitIndex === 0;
     const isLeading = role === 'leader' && seen.role === 'leader' && seen.term === term;
     const before = this.configuration;
     if (member.measure(this.gauges)) this.measured(member);
@@ -388,6 +392,8 @@ export class Observation implements MemberObserver {
       this.roleChanged(member, role, term, leader, before);
     if (commitIndex !== seen.commitIndex) {
       seen.commitIndex = commitIndex;
+      if (!hasCounted)
+        world.invariants.conduct.onCommitLearnt(process.number, commitIndex, process.toldCommit);
       const commitTerm = member.termAt(commitIndex);
       world.invariants.onCommit(term, commitIndex, commitTerm);
       if (isLeading) this.quorum(before, commitIndex, commitTerm);
@@ -396,8 +402,8 @@ export class Observation implements MemberObserver {
     if (this.snapshotMoment === 'has saved a snapshot') this.looksAtLog(member);
     if (this.snapshotMoment !== null) this.rehearse(member, this.snapshotMoment);
     if (this.hasReplacedTail) this.rehearse(member, 'has replaced the end of its log');
-    if (this.isRestored && member.state !== null && process.disk.faultsHit === 0)
-      world.invariants.audit.look(member.state, process.config);
+    if (this.isRestored && process.disk.faultsHit === 0)
+      world.invariants.audit.look(member, process.config, process.tokenHolders);
     this.hasReplacedTail = this.hasAppended = this.isRestored = false;
     if (this.acknowledgedIndex === 0) return;
     this.quorum(before, this.acknowledgedIndex, this.acknowledgedTerm);

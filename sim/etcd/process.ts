@@ -25,11 +25,13 @@ import {
   type Token,
 } from '../../core/ports.ts';
 import {
+  type AppMessage,
   type Message,
   messageIndex,
   messageReject,
   MessageType,
   messageTypeName,
+  type VoteMessage,
 } from '../../core/raft/message.ts';
 import { dbPath, walDirectory } from '../../core/server/boot.ts';
 import { type MemberConfig, memberDefaults } from '../../core/server/config.ts';
@@ -43,6 +45,8 @@ import { Kind, logLevelNames } from '../trace/kinds.ts';
 import type { CrashOutcome, SyncCompletion } from '../world/disk/disk.ts';
 import type { RandomStream } from '../world/random.ts';
 import { type Answering, BookedTokens, dueRefusal } from './answers.ts';
+import type { TokenHolder } from './audit.ts';
+import { inSnapshot } from './invariants.ts';
 import { memberSettingsOf } from './knobs.ts';
 import { Observation, type SyncsDone } from './observation.ts';
 import type { PeerAnswerEnvelope, StreamEnvelope, StreamFrame } from './streams.ts';
@@ -79,7 +83,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   isHandedOver = false;
   /** When it last sent a heartbeat. */
   beatNs = -Infinity;
-  tokens: BookedTokens | null = null;
+  toldCommit = 0;
+  private tokens: BookedTokens | null = null;
   /** Where real clients are served, instead of the world's own. */
   faces: Faces | null = null;
   /** It was leader at some time. */
@@ -110,7 +115,11 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   constructor(world: World, transport: Transport, config: MemberConfig) {
     const syncsDone = { log: 0, newLogFiles: 0, backend: 0 };
-    super(world, config.id, logWatch(world, config.id, syncsDone));
+    super(
+      world,
+      config.id,
+      logWatch(world, config.id, syncsDone, (path) => this.named(path)),
+    );
     this.syncsDone = syncsDone;
     this.world = world;
     this.transport = transport;
@@ -153,6 +162,10 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     return this.observation.snapshotIndex;
   }
 
+  get tokenHolders(): readonly TokenHolder[] {
+    return this.tokens?.holders ?? [];
+  }
+
   requireMember(): Member {
     if (this.member === null) throw new Error(`n${this.number} is down`);
     return this.member;
@@ -175,14 +188,15 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       log: this,
     };
     const { answers } = this.world.invariants;
-    const tokens = (this.tokens = new WorldTokens(
-      this,
-      this.world.knob('authTokenTtlSeconds'),
-      (isKnown, isOver) => {
+    const tokens = new WorldTokens(this, this.world.knob('authTokenTtlSeconds'), {
+      passwordOf: (name) => this.member?.state?.auth.records.users.get(name)?.password,
+      onAsked: (isKnown, isOver) => {
         if (!isKnown) answers.onRefusal(this.number, 'token', errors.invalidAuthToken.message, isOver);
         else if (isOver) answers.onTaken(this.number, 'token', errors.invalidAuthToken);
       },
-    ));
+    });
+    this.tokens = tokens;
+    this.toldCommit = 0;
     this.member = new Member(this.startConfig(), ports, this.observation, { tokens });
     this.handle(Input.start, this.cause, 0, null);
   }
@@ -261,15 +275,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   message(message: Message, cause: number): void {
     this.hears(message);
-    const member = this.requireMember();
-    const { commitIndex } = member;
     this.handle(Input.message, cause, 0, message);
-    if (message.type === MessageType.app && member.commitIndex > commitIndex)
-      this.world.invariants.conduct.onFollowerCommit(
-        this.number,
-        member.commitIndex,
-        message.index + message.entries.length,
-      );
   }
 
   /** What the invariants must know of a message before it is handled. */
@@ -284,10 +290,9 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     // Nobody hears who was removed, or what is for another member.
     const isHeard = to === this.number && state?.membership.get(from) !== undefined;
     if (isFromLeader && isHeard) this.heardNs = this.world.scheduler.nowNs;
-    if (type === MessageType.app) conduct.onShown(this.number, term, message.index + message.entries.length);
-    // One about a term that has begun deposes nobody.
-    if (type === MessageType.preVote)
-      conduct.onPreVoteAsked(this.number, from, term, term > ownTerm ? this.unledNs() : Infinity);
+    if (type === MessageType.heartbeat) this.toldCommit = Math.max(this.toldCommit, message.commit);
+    else if (type === MessageType.app) this.isSent(message);
+    else if (type === MessageType.vote || type === MessageType.preVote) this.isAskedForVote(message);
     if (role !== 'leader') return;
     if (type === MessageType.appResp && term === ownTerm && !messageReject(message))
       conduct.onAppendAnswer(this.number, term, from, messageIndex(message));
@@ -299,6 +304,26 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       conduct.onReadAsked(this.number, ownTerm, from, message.context, voters);
     else if (type === MessageType.heartbeatResp && term === ownTerm)
       conduct.onHeartbeatAnswer(this.number, ownTerm, from, message.context, voters);
+  }
+
+  /** An append shows nothing to who lacks the entry before it. What it has behind the append may be left from another term. */
+  private isSent({ term, index, logTerm, entries, commit }: AppMessage): void {
+    const own = this.requireMember().termAt(index);
+    const shown = own === logTerm || own === inSnapshot ? index + entries.length : 0;
+    this.world.invariants.conduct.onShown(this.number, term, shown);
+    this.toldCommit = Math.max(this.toldCommit, Math.min(commit, shown));
+  }
+
+  private isAskedForVote({ type, from, term, logTerm, index }: VoteMessage): void {
+    const member = this.requireMember();
+    const { conduct } = this.world.invariants;
+    const { lastIndex = 0 } = member.status() ?? {};
+    const lastTerm = member.termAt(lastIndex);
+    if (logTerm > lastTerm || (logTerm === lastTerm && index >= lastIndex))
+      conduct.onUpToDate(this.number, from, term);
+    // One about a term that has begun deposes nobody.
+    if (type === MessageType.preVote)
+      conduct.onPreVoteAsked(this.number, from, term, term > member.term ? this.unledNs() : Infinity);
   }
 
   /** On a real network a member refuses what can't be true. What its peers really say, and what is not out of date, must pass. */
@@ -324,6 +349,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   snapshot(message: Message, database: Uint8Array, cause: number): void {
     const arrived: ArrivedSnapshot = { message, database };
     this.passesDoor(message);
+    if (message.type === MessageType.snap)
+      this.toldCommit = Math.max(this.toldCommit, message.snapshot.metadata.index);
     this.handle(Input.snapshot, cause, 0, arrived);
   }
 
@@ -495,6 +522,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     } else if (message.type === MessageType.voteResp && !messageReject(message)) {
       this.observation.relies('votes');
       invariants.onPromisedVote(this.number, message.term, message.to);
+      invariants.conduct.onAgreed(this.number, message.to, message.term);
     } else if (message.type === MessageType.vote) {
       invariants.onPromisedVote(this.number, message.term, this.number);
     } else if (message.type === MessageType.heartbeat) {
@@ -516,6 +544,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       }
     } else if (message.type === MessageType.preVoteResp && !messageReject(message)) {
       invariants.conduct.onPreVote(this.number, message.to, message.term);
+      invariants.conduct.onAgreed(this.number, message.to, message.term);
     } else if (message.type === MessageType.readIndexResp) {
       const voters = this.requireMember().configuration;
       const { term, to, context } = message;
@@ -551,6 +580,11 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     const isAtOnce = this.input === Input.request || this.input === Input.peerCall;
     if (isAtOnce && configuration !== null)
       invariants.conduct.onRenewedAtOnce(this.number, term, configuration);
+  }
+
+  private named(path: string): void {
+    if (this.disk.faultsHit === 0)
+      this.world.invariants.conduct.onNamed(this.number, path, this.disk.isUnsynced(path));
   }
 
   /** What the invariants must know of an answer. */
@@ -728,10 +762,11 @@ function isLog(path: string): boolean {
   );
 }
 
-function logWatch(world: World, member: number, done: SyncsDone): DiskWatch {
+function logWatch(world: World, member: number, done: SyncsDone, onRename: DiskWatch['onRename']): DiskWatch {
   const { logs } = world.invariants;
   return {
     watches: isLog,
+    onRename,
     onWrite: () => logs.onWrite(member),
     onSyncStarted(sync) {
       logs.onSyncStarted(member, sync);

@@ -210,6 +210,7 @@ function* longTail(story: Story, member: number): Script {
   story.isolate(member);
   const count = story.random.pick([10, 100, 400, 400]);
   story.flood(member, count);
+  if (count <= 100) return yield* twoTails(story, member, count === 10);
   const next = yield* story.untilLeader(4000, member);
   if (next !== 0) story.flood(next, count / 2);
   yield* story.sleepBetween(0, 1000);
@@ -217,6 +218,27 @@ function* longTail(story: Story, member: number): Script {
   if (story.random.chance(1, 2)) return;
   yield* story.sleepBetween(1, 300);
   yield* powerLosses(story, member);
+}
+
+/**
+ * The next leader fails, too, and the first stands for election with its tail. `isAlone`: nobody has the second one's entries either, so the first may
+ * win, and meets a log of a later term (Raft paper, figures 7 and 8); else it must be refused, though its log is the longer one.
+ */
+function* twoTails(story: Story, member: number, isAlone: boolean): Script {
+  const others = story.others(member);
+  if (isAlone && others.length > 1) story.cutOneWay(others, others, ['MsgApp']);
+  const next = yield* story.untilLeader(4000, member);
+  if (next !== 0) {
+    story.flood(next, 20);
+    // It learns the new term from a heartbeat, and keeps its tail.
+    mend(story, member);
+    story.cutOneWay(others, [member], ['MsgApp']);
+    yield* story.sleepBetween(110, 200);
+    story.crash(next, 'keep');
+  }
+  story.release(story.members, story.members);
+  yield* story.sleepBetween(1000, 3000);
+  if (story.members.includes(next)) story.restart(next);
 }
 
 /** The leader hands over to somebody who hears nothing, and leads on. Meanwhile it drops all that is proposed, also by itself. */

@@ -160,6 +160,8 @@ export interface DiskWatch {
   onSyncDone(path: string, sync: number, failed: boolean): void;
   /** A sync that says it is done, and did not do what it was asked for. */
   onSyncLost(sync: number): void;
+  /** Of any file. */
+  onRename(to: string): void;
 }
 
 /** What the bridge knows of a path. */
@@ -234,6 +236,7 @@ class DiskBridge implements DiskHost {
   onRename(from: string, to: string): void {
     const { trace } = this.world;
     trace.add(Kind.rename, this.machine, this.causeNow(), trace.string(from), trace.string(to));
+    this.watch?.onRename(to);
   }
 
   onTruncate(path: string, sizeBytes: number): void {

@@ -105,6 +105,8 @@ function conduct(
   const follower = other(member);
   told.onCampaign(member, term, wrong === 'appliedBeforeCampaign' ? 7 : 0);
   told.onVote(follower, term, member, wrong === 'leaderStays' && term % 3 === 0 ? 0 : Infinity);
+  if (wrong !== 'upToDateVotes') told.onUpToDate(follower, member, term);
+  told.onAgreed(follower, member, term);
   told.onTimeout(member, Infinity, wrong === 'leaderStays' && term % 3 === 1);
   told.onAppendAnswer(member, term, follower, 7);
   told.onHandOver(member, term, follower, wrong === 'leaderStays' && term % 3 === 2 ? 8 : 7);
@@ -139,7 +141,7 @@ function conduct(
   told.onWatchAnswer(member, term, heard);
   told.onClaim(4, 1n, nowNs, wrong === 'claimedLeases' ? nowNs - 1 : nowNs);
   told.onShown(member, term, 7);
-  told.onFollowerCommit(member, wrong === 'shownEntries' && term % 2 === 0 ? 8 : 7, 7);
+  told.onCommitLearnt(member, wrong === 'shownEntries' && term % 2 === 0 ? 8 : 7, 7);
   told.onAcknowledged(member, term, wrong === 'shownEntries' && term % 2 === 1 ? 8 : 7);
   told.onApply(member, 7, !(wrong === 'logFirst' && term % 2 === 0));
   told.onRepaired(member, 9, wrong === 'logFirst' && term % 2 === 1 ? 8 : 9);
@@ -281,6 +283,7 @@ const mutants: Readonly<
   compactionRemoves: one('conduct', (each) => [{ ...each, wrong: 'compactionRemoves' }]),
   syncedStart: one('conduct', (each) => [{ ...each, wrong: 'syncedStart' }]),
   bootableDisk: one('conduct', (each) => [{ ...each, wrong: 'bootableDisk' }]),
+  upToDateVotes: one('conduct', (each) => [{ ...each, wrong: 'upToDateVotes' }]),
   singleChanges: one('conduct', (each) => [{ ...each, wrong: 'singleChanges' }]),
   handedOn: one('conduct', (each) => [{ ...each, wrong: 'handedOn' }]),
   resumedWatches: one('conduct', (each) => [{ ...each, wrong: 'resumedWatches' }]),

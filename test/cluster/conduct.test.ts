@@ -322,7 +322,7 @@ describe('a mistake that has done no harm yet', () => {
 
   it('a lease that is granted for longer than was asked', () => {
     const { grant } = Lessor.prototype as {
-      grant: (this: unknown, ...args: Parameters<Lessor['grant']>) => never;
+      grant: (this: unknown, ...args: Parameters<Lessor['grant']>) => ReturnType<Lessor['grant']>;
     };
     vi.spyOn(Lessor.prototype, 'grant').mockImplementation(function (this: unknown, id, ttl, nowNs) {
       return grant.call(this, id, ttl + 1, nowNs);
@@ -425,6 +425,34 @@ describe('a mistake that has done no harm yet', () => {
     );
   });
 
+  it('a file of the log that is named before it is synced', () => {
+    const { step } = Wal.prototype as { step: (this: Wal, submit: () => void) => void };
+    vi.spyOn(Wal.prototype, 'step').mockImplementation(function (this: Wal, submit) {
+      if (!String(submit).includes('sync(making')) step.call(this, submit);
+    });
+    expect(found(3, { member: { walSegmentBytes: 300 } })).toMatch(
+      /^bootableDisk: n1 gives .*wal its name before/,
+    );
+  });
+
+  it('a token that outlives its user', () => {
+    const [name, password] = [fromText('root'), fromText('secret')];
+    const other = fromText('u');
+    const workload: Scenario['workload'] = function* (client) {
+      const { etcd } = client;
+      yield* client.sleep(2500);
+      for (const each of [name, other])
+        yield* etcd.call({ kind: 'user_add', user_add: { name: each, password } });
+      yield* etcd.call({ kind: 'user_grant_role', user_grant_role: { user: name, role: name } });
+      yield* etcd.call({ kind: 'auth_enable', auth_enable: {} });
+      for (const each of [other, name]) yield* etcd.authenticate(each, password);
+      yield* etcd.call({ kind: 'user_delete', user_delete: { name: other } });
+    };
+    expect(found(4, { workload })).toBe('');
+    vi.spyOn(BookedTokens.prototype, 'invalidateUser').mockImplementation(nothing);
+    expect(found(4, { workload })).toMatch(/^audited: on n1 a token of u has outlived his password/);
+  });
+
   it('a lease that is not listed', () => {
     vi.spyOn(Lessor.prototype, 'list').mockReturnValue([]);
     const sentences = found(3, {
@@ -440,7 +468,10 @@ describe('a mistake that has done no harm yet', () => {
 
   it('a token that is forgotten before its time', () => {
     const isOver: boolean[] = [];
-    const tokens = new BookedTokens({ below: () => 0 }, 5, (isKnown, each) => isKnown || isOver.push(each));
+    const tokens = new BookedTokens({ below: () => 0 }, 5, {
+      passwordOf: nothing,
+      onAsked: (isKnown, each) => isKnown || isOver.push(each),
+    });
     tokens.enable();
     tokens.assign({ username: fromText('u'), revision: 1, index: 9, simpleToken: fromText('t'), nowNs: 0 });
     expect(tokens.info(fromText('t.9'), 1, 4 * nsPerSecond)).not.toBeNull();

@@ -112,6 +112,10 @@ export class WatchableStore implements WatchHost {
   }
 
   private enter(state: 'synced' | 'unsynced', watcher: Watcher): void {
+    assert(
+      state !== 'synced' || watcher.minRevision > this.source.currentRevision,
+      'who is synced has seen everything',
+    );
     watcher.state = state;
     (state === 'synced' ? this.synced : this.unsynced).add(watcher);
   }

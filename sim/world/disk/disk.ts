@@ -384,6 +384,12 @@ export class VirtualDisk implements Disk {
     return file;
   }
 
+  /** Whether a crash now could lose bytes of this file. */
+  isUnsynced(path: string): boolean {
+    const file = this.names.file(path);
+    return file !== null && (file.hasUnsynced() || this.syncs.some((sync) => sync.file === file));
+  }
+
   /** Whether a crash now could lose anything. */
   hasUnsynced(): boolean {
     return (
