@@ -451,7 +451,7 @@ function perform(state: MemberState, request: RaftRequest, at: AppliedAt): Clien
       if (lessor.revoke(request.lease_revoke.ID, store) !== null) return errors.leaseNotFound;
       return { kind: 'lease_revoke', lease_revoke: { header: revisionHeader(store.currentRevision) } };
     case 'lease_checkpoint':
-      for (const checkpoint of request.lease_checkpoint.checkpoints) lessor.checkpoint(checkpoint, at.nowNs);
+      lessor.checkpoint(request.lease_checkpoint.checkpoints, at.nowNs);
       return { kind: 'lease_leases', lease_leases: { header, leases: [] } };
     case 'alarm':
       return applyAlarm(state, request.alarm);

@@ -583,7 +583,7 @@ const nowhere: AppliedPosition = { index: 0, term: 0 };
  * Keeps the position in the raft log in step with the data: both are saved by the same transaction, on every way a commit can
  * come about. An entry's position is staged before it is applied and counts only from the moment its apply holds the batch
  * lock. Counting it earlier would let a commit in between save the position without the data, and a restart would skip the
- * entry (etcd issue 13766).
+ * entry (etcd issue 13766). For the same reason an entry takes the lock once: the end of the first time may bring a commit.
  */
 export class ConsistentIndex implements BackendHooks {
   private staged: AppliedPosition = nowhere;
@@ -591,6 +591,7 @@ export class ConsistentIndex implements BackendHooks {
   /** What was put last, and where to: a commit that starts at once asks twice. */
   private put: AppliedPosition = nowhere;
   private putInto: BatchTx | null = null;
+  private isApplying = false;
 
   /** What the next commit saves. */
   get position(): AppliedPosition {
@@ -608,14 +609,20 @@ export class ConsistentIndex implements BackendHooks {
   stage({ index, term }: AppliedPosition): void {
     assert(index >= this.staged.index, 'positions ascend');
     this.staged = { index, term };
+    this.isApplying = true;
   }
 
   /** The entry that was staged is applied: if it took no lock, it had nothing to save, and its position may be saved all the same. */
   settle(): void {
     this.promoted = this.staged;
+    this.isApplying = false;
   }
 
   onLockForApply(): void {
+    assert(
+      !this.isApplying || this.promoted !== this.staged,
+      'an entry makes all its changes under one lock',
+    );
     this.promoted = this.staged;
   }
 

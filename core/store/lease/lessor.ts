@@ -121,7 +121,7 @@ export class Lessor implements LeaseAttachments {
     if (this.leases.has(id)) return 'exists';
     const lease = this.add(id, Math.max(ttl, this.options.minTtl), 0);
     if (this.primary) this.restart(lease, nowNs, 0);
-    this.persist(lease);
+    this.persist([lease]);
     return lease;
   }
 
@@ -148,18 +148,21 @@ export class Lessor implements LeaseAttachments {
   }
 
   /** Takes note of the time left, so that the next primary does not start the lease anew. A missing lease is no error. */
-  checkpoint({ ID, remaining_TTL }: LeaseCheckpoint, nowNs: number): void {
-    const lease = this.leases.get(ID);
-    if (lease === undefined) return;
-    lease.remainingTtl = remaining_TTL;
-    if (this.options.persistCheckpoints === true) this.persist(lease);
-    if (this.primary) this.scheduleCheckpoint(lease, nowNs);
+  checkpoint(checkpoints: readonly LeaseCheckpoint[], nowNs: number): void {
+    const leases = checkpoints.flatMap(({ ID, remaining_TTL }) => {
+      const lease = this.leases.get(ID);
+      if (lease === undefined) return [];
+      lease.remainingTtl = remaining_TTL;
+      if (this.primary) this.scheduleCheckpoint(lease, nowNs);
+      return [lease];
+    });
+    if (this.options.persistCheckpoints === true && leases.length > 0) this.persist(leases);
   }
 
-  private persist(lease: Lease): void {
+  private persist(leases: readonly Lease[]): void {
     assert(this.backend !== null, 'a lessor recovers before it grants');
     const tx = this.backend.lockForApply();
-    tx.put(Buckets.lease, leaseKey(lease.id), encodeLease(lease));
+    for (const lease of leases) tx.put(Buckets.lease, leaseKey(lease.id), encodeLease(lease));
     this.backend.unlock();
   }
 

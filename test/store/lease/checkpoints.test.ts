@@ -21,7 +21,7 @@ describe('checkpoints', () => {
     expect(lessor.takeCheckpoints(intervalNs - nsPerMs)).toEqual([]);
     const [first] = lessor.takeCheckpoints(intervalNs);
     expect(first).toEqual({ ID: 1n, remaining_TTL: hour - 300 });
-    lessor.checkpoint({ ID: 1n, remaining_TTL: hour - 300 }, intervalNs + second);
+    lessor.checkpoint([{ ID: 1n, remaining_TTL: hour - 300 }], intervalNs + second);
     expect(lessor.takeCheckpoints(2 * intervalNs)).toEqual([]);
     expect(lessor.takeCheckpoints(2 * intervalNs + second)).toEqual([{ ID: 1n, remaining_TTL: hour - 601 }]);
     // What a lost entry would have said is said again later.
@@ -47,7 +47,7 @@ describe('checkpoints', () => {
       leader?.promote(now, electionNs);
       now += intervalNs + second;
       for (const checkpoint of leader?.takeCheckpoints(now) ?? []) {
-        for (const { lessor } of members) lessor.checkpoint(checkpoint, now);
+        for (const { lessor } of members) lessor.checkpoint([checkpoint], now);
       }
       expired = leader?.takeExpired(now).includes(1n) === true;
     }
@@ -57,10 +57,10 @@ describe('checkpoints', () => {
   it('a renewal clears what one left, through the log, before it counts', () => {
     const { lessor } = primary({ checkpoints: true });
     lessor.grant(1n, hour, 0);
-    lessor.checkpoint({ ID: 1n, remaining_TTL: 600 }, 0);
+    lessor.checkpoint([{ ID: 1n, remaining_TTL: 600 }], 0);
     const asked = lessor.renew(1n, second);
     expect(asked).toMatchObject({ kind: 'checkpoint', pending: { lease: { id: 1n } } });
-    lessor.checkpoint({ ID: 1n, remaining_TTL: 0 }, 2 * second);
+    lessor.checkpoint([{ ID: 1n, remaining_TTL: 0 }], 2 * second);
     const lease = lessor.lookup(1n);
     if (lease === undefined) throw new Error('no lease');
     expect(lessor.finishRenewal({ lease, checkpointsTaken: 0 }, 2 * second)).toEqual({
@@ -78,8 +78,8 @@ describe('checkpoints', () => {
     const [underWay] = lessor.takeCheckpoints(intervalNs);
     const asked = lessor.renew(1n, intervalNs);
     if (underWay === undefined || asked.kind !== 'checkpoint') throw new Error(asked.kind);
-    lessor.checkpoint(underWay, intervalNs);
-    lessor.checkpoint({ ID: 1n, remaining_TTL: 0 }, intervalNs);
+    lessor.checkpoint([underWay], intervalNs);
+    lessor.checkpoint([{ ID: 1n, remaining_TTL: 0 }], intervalNs);
     expect(lessor.finishRenewal(asked.pending, intervalNs)).toEqual({ kind: 'renewed', ttl: hour });
   });
 
@@ -89,7 +89,7 @@ describe('checkpoints', () => {
     lessor.takeCheckpoints(intervalNs);
     const asked = lessor.renew(1n, intervalNs);
     lessor.takeCheckpoints(2 * intervalNs);
-    lessor.checkpoint({ ID: 1n, remaining_TTL: 0 }, 2 * intervalNs);
+    lessor.checkpoint([{ ID: 1n, remaining_TTL: 0 }], 2 * intervalNs);
     if (asked.kind !== 'checkpoint') throw new Error(asked.kind);
     const again = lessor.finishRenewal(asked.pending, 2 * intervalNs);
     if (again.kind !== 'checkpoint') throw new Error(again.kind);
@@ -100,7 +100,7 @@ describe('checkpoints', () => {
     const bench = primary({ checkpoints: true });
     const renewal = (): Renewal => {
       bench.lessor.grant(1n, hour, 0);
-      bench.lessor.checkpoint({ ID: 1n, remaining_TTL: 600 }, 0);
+      bench.lessor.checkpoint([{ ID: 1n, remaining_TTL: 600 }], 0);
       const asked = bench.lessor.renew(1n, 0);
       if (asked.kind !== 'checkpoint') throw new Error(asked.kind);
       bench.lessor.revoke(1n, bench.store);
@@ -125,8 +125,8 @@ describe('checkpoints', () => {
     for (const persistCheckpoints of [false, true]) {
       const bench = primary({ checkpoints: true, persistCheckpoints });
       bench.lessor.grant(1n, hour, 0);
-      bench.lessor.checkpoint({ ID: 1n, remaining_TTL: 600 }, 0);
-      bench.lessor.checkpoint({ ID: 2n, remaining_TTL: 600 }, 0);
+      bench.lessor.checkpoint([{ ID: 1n, remaining_TTL: 600 }], 0);
+      bench.lessor.checkpoint([{ ID: 2n, remaining_TTL: 600 }], 0);
       expect(bench.stored()).toEqual([`1 ${hour} ${persistCheckpoints ? 600 : 0}`]);
       expect(bench.restarted().lookup(1n)?.remainingTtl).toBe(persistCheckpoints ? 600 : 0);
     }

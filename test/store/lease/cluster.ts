@@ -59,7 +59,7 @@ export class LeaseMember {
     if (entry.kind === 'grant') return typeof this.lessor.grant(entry.id, entry.ttl, nowNs) === 'object';
     if (entry.kind === 'revoke') return this.lessor.revoke(entry.id, this.store) === null;
     if (entry.kind === 'checkpoint') {
-      this.lessor.checkpoint({ ID: entry.id, remaining_TTL: entry.seconds }, nowNs);
+      this.lessor.checkpoint([{ ID: entry.id, remaining_TTL: entry.seconds }], nowNs);
       return true;
     }
     if (!this.lessor.has(entry.lease)) return false;
