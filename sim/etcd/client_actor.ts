@@ -135,6 +135,8 @@ export class ClientActor implements ClientPorts {
   private readonly surelyNs = new Map<bigint, number>();
   /** By lease whose last renewal is answered: when that was, and when the next is due. */
   private readonly nextRenewals = new Map<bigint, { readonly answeredNs: number; readonly dueNs: number }>();
+  /** Of its script's gets, puts, deletes and swaps. */
+  textOptions: CallOptions = {};
   /** The script waits for a text call, and takes its answer as one. */
   private waitsForText = false;
 
@@ -247,7 +249,7 @@ export class ClientActor implements ClientPorts {
 
   private textRequest(request: ClientRequest): Effect {
     this.process.recorder.isText = true;
-    return { kind: 'request', request, options: {} };
+    return { kind: 'request', request, options: this.textOptions };
   }
 
   resume(wait: WaitId, answer: unknown): void {

@@ -11,7 +11,7 @@ import type { Script } from '../world/script.ts';
 import type { RecordedWatch } from './call_history.ts';
 import type { Cluster } from './cluster.ts';
 import { unreadableIn } from './conduct.ts';
-import { brokenTimeoutMs, convergenceTimeoutMs, livenessTimeoutMs } from './limits.ts';
+import { brokenTimeoutMs, clientTimeoutMs, convergenceTimeoutMs, livenessTimeoutMs } from './limits.ts';
 import { whoWaits } from './liveness.ts';
 import type { WorkloadClient } from './scenario.ts';
 
@@ -191,6 +191,8 @@ function ask(cluster: Cluster, keys: readonly string[], when: string): Progress 
   const [client] = cluster.clients;
   if (client === undefined) return { stalled: 'there is no client', waiting: [] };
   const { scheduler } = cluster.world;
+  // Some runs draw less patience than a write takes between members that are far apart.
+  client.textOptions = { timeoutMs: Math.max(clientTimeoutMs, cluster.world.knob('clientTimeoutMs')) };
   client.start(finalScript(client.workloadClient, keys));
   const timeoutMs = cluster.violations.length > 0 ? brokenTimeoutMs : livenessTimeoutMs;
   cluster.run(scheduler.nowNs + timeoutMs * nsPerMs, () => client.finished);

@@ -363,9 +363,9 @@ function forgotten(
 }
 
 /** Watches that have asked to hear of the revision when nothing happens, and have heard nothing for more than two intervals of calm. */
-function unnotified({ cluster: { clients, world }, calmFromNs }: Trouble): string[] {
+function unnotified({ cluster: { clients, world }, calmFromNs, laggedNs }: Trouble): string[] {
   const fromNs = world.scheduler.nowNs - 3 * world.knob('watchProgressIntervalMs') * nsPerMs;
-  if (calmFromNs > fromNs) return [];
+  if (Math.max(calmFromNs, laggedNs) > fromNs) return [];
   return clients
     .flatMap(({ openWatches, isDeaf, takeEveryMs }) => (isDeaf || takeEveryMs > 0 ? [] : openWatches))
     .flatMap(({ id, client, request, responses }) => {
@@ -445,6 +445,7 @@ export class Duties {
   private sinceNs = new Map<string, number>();
   private readonly chores: Chores;
   private readonly calm = new Calm();
+  private laggedNs = 0;
 
   constructor(cluster: Cluster) {
     this.cluster = cluster;
@@ -459,8 +460,13 @@ export class Duties {
     trouble.calmFromNs = this.calm.look(this.cluster, trouble);
     if (nowNs >= this.chores.nextNs) this.chores.look(nowNs, trouble.well);
     this.looksAtLeases(trouble.leaders, nowNs);
-    for (const { number, member } of this.cluster.processes)
-      if (member?.state) invariants.audit.lookAtOrder(number, member.state);
+    for (const { number, member } of this.cluster.processes) {
+      const state = member?.state ?? null;
+      if (state === null) continue;
+      invariants.audit.lookAtOrder(number, state);
+      if (state.watches.unsyncedCount + state.watches.victimCount > 0) this.laggedNs = nowNs;
+    }
+    trouble.laggedNs = this.laggedNs;
     const before = this.sinceNs;
     this.sinceNs = new Map();
     for (const { withinMs, owed } of duties) {
@@ -583,6 +589,8 @@ class Trouble {
   readonly well: readonly MemberProcess[];
   /** What has come since then has met no trouble. */
   calmFromNs = Infinity;
+  /** When a watcher of any member last lagged. */
+  laggedNs = 0;
   readonly cluster: Cluster;
   private readonly voters: readonly number[];
 

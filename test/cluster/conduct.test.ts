@@ -16,7 +16,7 @@ import { RaftLoop } from '../../core/server/raft_loop.ts';
 import { ClientRequests } from '../../core/server/requests.ts';
 import { Running } from '../../core/server/running.ts';
 import { SnapshotMaker } from '../../core/server/snapshots.ts';
-import { Backend } from '../../core/storage/backend/backend.ts';
+import { Backend, ConsistentIndex } from '../../core/storage/backend/backend.ts';
 import { Snapshotter } from '../../core/storage/snap/snapshotter.ts';
 import { Wal } from '../../core/storage/wal/wal.ts';
 import { SimpleTokens } from '../../core/store/auth/tokens.ts';
@@ -451,6 +451,13 @@ describe('a mistake that has done no harm yet', () => {
     expect(found(4, { workload })).toBe('');
     vi.spyOn(BookedTokens.prototype, 'invalidateUser').mockImplementation(nothing);
     expect(found(4, { workload })).toMatch(/^audited: on n1 a token of u has outlived his password/);
+  });
+
+  it('an entry that takes the lock of the backend twice, so that a commit may come between', () => {
+    const index = new ConsistentIndex();
+    index.stage({ index: 1, term: 1 });
+    index.onLockForApply();
+    expect(() => index.onLockForApply()).toThrow('under one lock');
   });
 
   it('a lease that is not listed', () => {

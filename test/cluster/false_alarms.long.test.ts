@@ -1,5 +1,5 @@
 /**
- * Runs that were red without a mistake, a line each in testdata/false_alarms.jsonl. They are kept with their faults and knobs: a seed alone means
+ * Runs that were red without a mistake, or for one that is mended, a line each in testdata/false_alarms.jsonl. They are kept with their faults and knobs: a seed alone means
  * another run as soon as strikes draw differently.
  */
 import { readFileSync } from 'node:fs';
@@ -13,7 +13,7 @@ const runs = readFileSync(new URL('testdata/false_alarms.jsonl', import.meta.url
   .split('\n')
   .map((line) => JSON.parse(line) as Omit<RunRequest, 'scenario'> & { name: string; why: string });
 
-it.each(runs)('$name $seed was red without a mistake: $why', ({ name, ...request }) => {
+it.each(runs)('$name $seed was red: $why', ({ name, ...request }) => {
   const { verdict } = runScenario({ ...request, scenario: findScenario(name) as Scenario }).info;
   expect([verdict.violations, verdict.passed]).toEqual([[], true]);
 });

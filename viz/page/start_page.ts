@@ -27,7 +27,7 @@ interface StoryLink {
 const brokenRuns = [
   {
     scenario: 'majority-crash',
-    href: '#scenario=majority-crash&seed=7&bugs=respond-before-fsync',
+    href: '#scenario=majority-crash&seed=23&bugs=respond-before-fsync',
     name: later('majority-crash, broken'),
     words: later(
       'The same story with a planted bug: members answer before their disks have the data. The checkers find it.',
