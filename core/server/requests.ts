@@ -261,8 +261,7 @@ export class ClientRequests {
     const { request } = invocation;
     if (request.kind === 'authenticate') checkPassword(context, invocation);
     else if (concernsAll(request)) {
-      // Another member has asked for its own client.
-      const denied = invocation.forPeer === true ? null : denial(context.state, invocation.auth, request);
+      const denied = this.denialOf(invocation);
       if (denied !== null) context.respond(invocation, denied);
       else if (isLeaseTime(request) && isLeader(context)) this.leases.answer(invocation);
       else this.send(invocation);
@@ -271,6 +270,11 @@ export class ClientRequests {
       const refused = refusal(context.state, invocation.auth, request);
       context.respond(invocation, refused ?? applyRequest(store, request, lessor));
     }
+  }
+
+  /** Another member that asks for its own client has looked at that. */
+  private denialOf({ forPeer, auth, request }: Invocation): ErrorResponse | null {
+    return forPeer === true ? null : denial(this.context.state, auth, request);
   }
 
   /** The entry that somebody waited for is applied. */
@@ -300,8 +304,9 @@ export class ClientRequests {
   onLeaderChanged(): void {
     const { context } = this;
     for (const invocation of context.reads.onLeaderChanged(context.ports.clock.nowNs())) {
-      // Who leads now knows the lease's time.
-      if (isLeaseTime(invocation.request)) this.leases.retry(invocation);
+      // Who leads now knows the lease's time. But one may wait here because it is not allowed: `route`.
+      if (isLeaseTime(invocation.request) && this.denialOf(invocation) === null)
+        this.leases.retry(invocation);
       else context.respond(invocation, errors.leaderChanged);
     }
   }
