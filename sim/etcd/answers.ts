@@ -173,7 +173,9 @@ export class Answers {
     const { raftTerm, raftIndex, raftAppliedIndex, leader, isLearner, errors: troubles } = status;
     const told = [raftTerm, raftIndex, raftAppliedIndex, leader, isLearner, troubles.length];
     const held = [
-      ...[member.term, member.commitIndex, member.appliedIndex],
+      member.term,
+      member.commitIndex,
+      member.appliedIndex,
       member.leader === 0 ? 0 : state.ids.foreign(member.leader),
       state.membership.get(config.id)?.isLearner === true,
       state.alarms.list('NONE').length + Number(member.leader === 0),

@@ -271,10 +271,10 @@ describe('a mistake that has done no harm yet', () => {
     expect(found(1, {})).toMatch(/^neededRefusals: n1 refuses a put with ".* for learner", which is not so/);
   });
 
-  const asking = (...requests: ClientRequest[]): Partial<Scenario> => ({
+  const asking = (...all: ClientRequest[]): Partial<Scenario> => ({
     *workload(client) {
       yield* client.sleep(2500);
-      for (const request of requests) yield* client.etcd.call(request);
+      for (const request of all) yield* client.etcd.call(request);
     },
   });
   const put = { kind: 'put', put: { key: fromText('a') } } as const;
