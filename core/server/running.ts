@@ -417,11 +417,12 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
     const received = this.inbox.onSynced(token);
     if (received === undefined) return;
     const { message, report } = received;
-    const { index } = message.snapshot.metadata;
+    const before = this.node.raft.raftLog.unstable.snapshot;
     this.node.step(message);
     report(null);
     // One that raft has no use for is not going to be opened.
-    if (this.node.raft.raftLog.unstable.snapshot?.metadata.index !== index) this.snapDbs.unpin(index);
+    if (this.node.raft.raftLog.unstable.snapshot === before)
+      this.snapDbs.unpin(message.snapshot.metadata.index);
   }
 
   private refuse({ snapshot }: SnapMessage, reason: string): void {

@@ -31,7 +31,8 @@ export class SnapDbs {
   private readonly disk: Disk;
   private readonly directory: string;
   private readonly publisher: Publisher;
-  private readonly pinned = new Set<number>();
+  /** How often each is pinned: a leader may send one snapshot again and again. */
+  private readonly pins = new Map<number, number>();
   private nextReceipt = 1;
 
   /** The directory must exist. */
@@ -87,16 +88,18 @@ export class SnapDbs {
 
   /** Whoever is going to open this backend pins it, so that a newer snapshot's release leaves it (etcd issue 18055). */
   pin(index: number): void {
-    this.pinned.add(index);
+    this.pins.set(index, (this.pins.get(index) ?? 0) + 1);
   }
 
   unpin(index: number): void {
-    this.pinned.delete(index);
+    const left = (this.pins.get(index) ?? 0) - 1;
+    if (left > 0) this.pins.set(index, left);
+    else this.pins.delete(index);
   }
 
   /** Removes the backends of older snapshots than this one, unless they are pinned. Returns how many. */
   release(index: number): number {
-    return this.removeWhere((found) => found < index && !this.pinned.has(found));
+    return this.removeWhere((found) => found < index && !this.pins.has(found));
   }
 
   /**

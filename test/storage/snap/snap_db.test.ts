@@ -76,6 +76,9 @@ describe('old backends', () => {
     const bench = new SnapBench();
     for (const index of [3, 5, 8]) received(bench, index);
     bench.dbs.pin(3);
+    // It came twice, and one of them is of no use.
+    bench.dbs.pin(3);
+    bench.dbs.unpin(3);
     expect(bench.dbs.release(8)).toBe(1);
     expect(bench.names()).toEqual([formatSnapDbName(3), formatSnapDbName(8)]);
     bench.dbs.unpin(3);
