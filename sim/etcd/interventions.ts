@@ -348,12 +348,20 @@ class Copies {
   /**
    * Whether nobody promised that this would not happen: after safety was lost, nothing; before, a member that may have forgotten what
    * it acknowledged breaks its own promises, and may find that its log is shorter than its leader knows (etcd panics then, too:
-   * `tocommit is out of range`).
+   * `tocommit is out of range`). If it has got back a longer tail that was replaced, the same heartbeat commits that tail, in etcd as here: then
+   * one disk was enough to lose safety.
    */
   expects({ invariant, members }: InvariantViolation): boolean {
     if (this.atlas.safetyLost) return true;
-    const own = invariant === 'durablePromise' || invariant === 'noPanic';
-    return own && members.every((member) => this.hasForgotten(member));
+    if (!members.every((member) => this.hasForgotten(member))) return false;
+    if (
+      invariant === 'stateMachineSafety' &&
+      members.some((member) => this.world.invariants.hasOldTail.has(member))
+    ) {
+      this.atlas.safetyLost = true;
+      this.safetyLostNs = this.world.scheduler.nowNs;
+    }
+    return this.atlas.safetyLost || invariant === 'durablePromise' || invariant === 'noPanic';
   }
 
   /** Whether a member's disk may lack what it acknowledged, and the others' are still enough to lose nothing. */

@@ -155,6 +155,8 @@ export class Invariants {
   readonly looked = zeros();
   /** The last entry that anybody knows to be committed. */
   committedIndex = 0;
+  /** Who has found at a start another entry in the place of one that it had acknowledged. */
+  readonly hasOldTail = new Set<number>();
 
   /** What the members' disks really hold of their logs. */
   readonly logs: DurableLogs;
@@ -437,6 +439,7 @@ export class Invariants {
     }
     const found = promise.index > 0 ? termAt(promise.index) : inSnapshot;
     if (found !== inSnapshot && found !== promise.indexTerm) {
+      if (found > 0) this.hasOldTail.add(member);
       this.violate(
         'durablePromise',
         `${name} acknowledged entry ${promise.index} of term ${promise.indexTerm}; after its restart its disk does not have it`,
