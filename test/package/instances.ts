@@ -67,7 +67,7 @@ npm run bench -- elle  # until transactions: .* ms
 npm run bench:real  # until s a run
 npm run bench:page -- 1000  # until before the first round
 node tools/run.mjs test/real/serve/blocking.ts  # until 100,000 puts
-npm run mutants -- --sample 1 --runs 1 --tries 1
+npm run mutants -- --sample 1 --seed 2 --runs 1 --tries 1
 npm run mutants -- --by-hand vote-ignores-log-length --runs 1`;
 
 /** It mostly waits, and so runs beside the others. */
