@@ -163,9 +163,9 @@ export class Observation implements MemberObserver {
     }
     world.invariants.logs.onAppended(process.number);
     const { member } = process;
-    const others = member?.role === 'leader' && member.term === first.term ? member.configuration : null;
-    if (others !== null)
-      world.invariants.conduct.onLeaderAppend(process.number, first.term, first.index, others.voters);
+    const led = member?.role === 'leader' && member.term === first.term ? member.configuration : null;
+    if (led !== null)
+      world.invariants.conduct.onLeaderAppend(process.number, first.term, first.index, led.voters);
     // At its first start a member adds the first ones itself.
     if (hasChange && first.index > world.options.members) world.onMoment('change', process.number);
     if (first.index <= this.appendedIndex) {

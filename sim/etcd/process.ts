@@ -291,8 +291,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     const isHeard = to === this.number && state?.membership.get(from) !== undefined;
     if (isFromLeader && isHeard) this.heardNs = this.world.scheduler.nowNs;
     if (type === MessageType.heartbeat) this.toldCommit = Math.max(this.toldCommit, message.commit);
-    else if (type === MessageType.app) this.isSent(message);
-    else if (type === MessageType.vote || type === MessageType.preVote) this.isAskedForVote(message);
+    else if (type === MessageType.app) this.hearsAppend(message);
+    else if (type === MessageType.vote || type === MessageType.preVote) this.hearsVoteRequest(message);
     if (role !== 'leader') return;
     if (type === MessageType.appResp && term === ownTerm && !messageReject(message))
       conduct.onAppendAnswer(this.number, term, from, messageIndex(message));
@@ -307,14 +307,14 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   /** An append shows nothing to who lacks the entry before it. What it has behind the append may be left from another term. */
-  private isSent({ term, index, logTerm, entries, commit }: AppMessage): void {
+  private hearsAppend({ term, index, logTerm, entries, commit }: AppMessage): void {
     const own = this.requireMember().termAt(index);
     const shown = own === logTerm || own === inSnapshot ? index + entries.length : 0;
     this.world.invariants.conduct.onShown(this.number, term, shown);
     this.toldCommit = Math.max(this.toldCommit, Math.min(commit, shown));
   }
 
-  private isAskedForVote({ type, from, term, logTerm, index }: VoteMessage): void {
+  private hearsVoteRequest({ type, from, term, logTerm, index }: VoteMessage): void {
     const member = this.requireMember();
     const { conduct } = this.world.invariants;
     const { lastIndex = 0 } = member.status() ?? {};
