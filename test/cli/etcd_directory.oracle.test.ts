@@ -41,6 +41,16 @@ async function live(etcd: EtcdProcess): Promise<void> {
   await etcd.call('auth/disable', {});
 }
 
+/**
+ * How often etcd publishes its name and its version is a matter of timing, and so is the length of its log. Who says the index of the
+ * last entry that is listed says LAST.
+ */
+function withLastNamed(text: string): string {
+  const last = [...text.matchAll(/^ +(\d+) +\d+ {2}\w/gm)].at(-1)?.[1];
+  const said = new RegExp(`(?<=commit |entries: |index 1 to |consistent_index: )${last}\\b`, 'g');
+  return text.replaceAll(said, 'LAST');
+}
+
 describe.skipIf(!hasEtcd)("a real etcd's directory", () => {
   beforeAll(async () => {
     data = mkdtempSync(join(tmpdir(), 'detcd-dump-'));
@@ -66,7 +76,7 @@ describe.skipIf(!hasEtcd)("a real etcd's directory", () => {
       return ids.get(id) as string;
     };
     const shown = (text: string): string =>
-      text
+      withLastNamed(text)
         .replaceAll(data, 'DIR')
         .replaceAll(/\b(?=\d*[a-f])[0-9a-f]{13,16}\b(?!-|\.)/g, idName)
         .replaceAll(/"id":\d+/g, '"id":NUMBER')
