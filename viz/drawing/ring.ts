@@ -172,6 +172,16 @@ function phonePlan({ machines, logs, isPlain }: Cast, shape: number): Plan {
   };
 }
 
+/** Only what differs is written: a browser lays all below an element out anew, even for the value that it had. `words` is its text. */
+function assign(element: Element, attributes: Attributes): void {
+  for (const key in attributes) {
+    const value = String(attributes[key]);
+    if (key !== 'words') {
+      if (element.getAttribute(key) !== value) element.setAttribute(key, value);
+    } else if (element.textContent !== value) element.textContent = value;
+  }
+}
+
 export class Ring {
   private readonly root: Root;
   private readonly model: RunModel;
@@ -208,7 +218,7 @@ export class Ring {
     const cast = { machines: length, logs, isPlain: plain !== null };
     this.plan = phone === undefined ? screenPlan(cast, isUpright) : phonePlan(cast, phone);
     const { viewBox, width, middleY, reach, clientsY } = this.plan;
-    this.root.attr('viewBox', viewBox);
+    assign(element, { viewBox, 'stroke-width': 3, 'stroke-linecap': 'round', 'text-anchor': 'middle' });
     this.machines.forEach(({ id }, at) => {
       const angle = (2 * Math.PI * at) / length;
       this.places.set(id, {
@@ -223,7 +233,6 @@ export class Ring {
 
   /** All that it looks like is in attributes, so that it can be saved as it is. */
   draw(): void {
-    this.root.attr('stroke-width', 3).attr('stroke-linecap', 'round').attr('text-anchor', 'middle');
     this.drawLinks();
     this.drawMessages();
     this.drawMachines();
@@ -232,18 +241,19 @@ export class Ring {
     this.layer('words', 'text', this.texts);
   }
 
-  /** Layers lie in the order of their first drawing. `words` is an element's text. */
+  /** Layers lie in the order of their first drawing. */
   private layer(name: string, tag: string, shapes: readonly Attributes[]): void {
-    const group = this.root.selectAll(`g.ring-${name}`).data([0]).join('g').attr('class', `ring-${name}`);
+    const group = this.root
+      .selectAll(`g.ring-${name}`)
+      .data([0])
+      .join((enter) => enter.append('g').attr('class', `ring-${name}`));
     group
       .selectAll<SVGElement, Attributes>(tag)
-      .data(shapes)
-      .join(tag)
-      .each(function ({ words, ...attributes }) {
-        const shape = select(this);
-        for (const [key, value] of Object.entries(attributes))
-          if (shape.attr(key) !== String(value)) shape.attr(key, value);
-        if (words !== undefined && shape.text() !== words) shape.text(words);
+      // A text keeps its element while others come and go: laying one out is dear.
+      .data(shapes, ({ x, y }, at) => (tag === 'text' ? `${x} ${y}` : at))
+      .join<SVGElement>(tag)
+      .each(function (shape) {
+        assign(this, shape);
       });
   }
 
