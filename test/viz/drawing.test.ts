@@ -11,33 +11,12 @@ import {
   luminance,
   type PageTexts,
   palettes,
-  PixelLayer,
   sourceOf,
   tickText,
   windowNsMin,
   zoomWindow,
 } from './page_model.ts';
 import { threeMembers } from './story.ts';
-
-describe('pixel layer', () => {
-  it('draws equal bytes for equal input, brighter where lines meet', () => {
-    const draw = (): Uint8ClampedArray => {
-      const layer = new PixelLayer(8, 4);
-      layer.line(0, 1, 7, 1, 0, 1);
-      layer.line(3, 0, 3, 3, 0, 1);
-      const bytes = new Uint8ClampedArray(8 * 4 * 4);
-      layer.tone(bytes, palettes.light, 3);
-      return bytes;
-    };
-    const bytes = draw();
-    expect(draw()).toEqual(bytes);
-    const alphaAt = (x: number, y: number): number => bytes[(y * 8 + x) * 4 + 3] ?? 0;
-    expect(alphaAt(3, 1)).toBeGreaterThan(alphaAt(5, 1));
-    expect(alphaAt(5, 1)).toBeGreaterThan(0);
-    expect(alphaAt(6, 3)).toBe(0);
-    expect([...bytes.subarray(8 * 4, 8 * 4 + 3)]).toEqual([0x40, 0x3c, 0xc1]);
-  });
-});
 
 describe('windows', () => {
   it('stay inside the run and keep what one zooms at in its place', () => {

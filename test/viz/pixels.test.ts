@@ -1,30 +1,52 @@
-import { createHash } from 'node:crypto';
+import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { PixelLayer, palettes } from './page_model.ts';
-import { smallRandom } from './synthetic_queue.ts';
+import { Group, PixelLayer, palettes } from './page_model.ts';
 
-/** A picture of lines of every hue and both amounts, some of them partly outside, drawn after another one was cleared away. */
-function picture(theme: 'light' | 'dark'): string {
-  const [width, height] = [160, 90];
+type Line = Parameters<PixelLayer['line']>;
+const [width, height] = [8, 6];
+
+function pixelsOf(lines: readonly Line[], into = new Uint32Array(width * height)): Uint32Array {
   const layer = new PixelLayer(width, height);
-  const random = smallRandom(3);
-  const lines = (count: number): void => {
-    for (let i = 0; i < count; i++) {
-      const at = (most: number): number => random(most * 16) / 8 - most / 2;
-      const x = at(width);
-      layer.line(x, at(height), x + random(64) / 8, at(height), random(6), i % 3 === 0 ? 0.35 : 1);
-    }
-  };
-  lines(200);
-  layer.clear();
-  lines(300);
-  const bytes = new Uint8ClampedArray(width * height * 4);
-  layer.tone(bytes, palettes[theme], 3);
-  return createHash('sha256').update(bytes).digest('hex').slice(0, 16);
+  for (const line of lines) layer.line(...line);
+  layer.tone(into, palettes.light);
+  return into;
+}
+
+/** `#`: one line, `@`: more. */
+function picture(...lines: Line[]): string[] {
+  const marks = Array.from(pixelsOf(lines), (pixel) => (pixel === 0 ? '.' : pixel >>> 24 > 128 ? '@' : '#'));
+  return marks.join('').match(/.{8}/g) ?? [];
 }
 
 describe('the pixel layer', () => {
-  it('draws exactly these bytes', () => {
-    expect([picture('light'), picture('dark')]).toEqual(['ef4b21ae51b0727a', '30be4b278f6307d8']);
+  it('draws steep, upright and flat lines, brighter where they meet, and what is inside of those that leave it', () => {
+    expect(picture([0, 0, 2, 6, 0], [4.5, 9, 4.5, -9, 0], [-20, 2.5, 20, 2.5, 0], [6, -9, 7, -1, 0])).toEqual(
+      ['#...#...', '#...#...', '@###@###', '.#..#...', '.#..#...', '.#..#...'],
+    );
+  });
+
+  it('gives a pixel the colour of its lines, in which heartbeats count less', () => {
+    const corner = (...groups: number[]): number[] => [
+      ...new Uint8Array(pixelsOf(groups.map((group) => [0, 0, 0, 3, group])).buffer, 0, 4),
+    ];
+    expect(corner(Group.append)).toEqual([0x40, 0x3c, 0xc1, 128]);
+    expect(corner(Group.append, Group.append, Group.append, Group.append)).toEqual([0x40, 0x3c, 0xc1, 255]);
+    expect(corner(Group.heartbeat)[3]).toBeLessThan(64);
+    const [red = 0] = corner(Group.vote);
+    expect(corner(Group.append, Group.vote)[0]).toBe((0x40 + red) >> 1);
+  });
+
+  it('draws the same in any order, whatever was there before', () => {
+    const at = fc.integer({ min: -40, max: 120 }).map((eighths) => eighths / 8);
+    const line = fc
+      .tuple(at, at, at, at, fc.nat(5))
+      .map(([x0, y0, x1, y1, group]): Line => [Math.min(x0, x1), y0, Math.max(x0, x1), y1, group]);
+    fc.assert(
+      fc.property(fc.array(line), (lines) => {
+        expect(pixelsOf(lines.toReversed(), new Uint32Array(width * height).fill(7))).toEqual(
+          pixelsOf(lines),
+        );
+      }),
+    );
   });
 });

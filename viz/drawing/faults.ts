@@ -15,7 +15,7 @@ const flagsMax = 200;
 interface Placed {
   readonly flag: Flag;
   readonly x: number;
-  readonly line: number;
+  readonly line: 0 | 1;
   text: string;
   width: number;
 }
@@ -76,19 +76,16 @@ function place(frame: Frame, flag: Flag, placed: Placed[]): void {
   const width = textWidth(context, flagFont(flag), text) + 2 * flagSize.padding;
   if (x + width < 0 || x > frame.width) return;
   const start = Math.max(0, Math.min(x, frame.width - width));
-  const free = [0, 1].filter((line) =>
-    placed.every(
-      (other) =>
-        other.line !== line ||
-        start + width + flagSize.gap <= other.x ||
-        start >= other.x + other.width + flagSize.gap,
-    ),
-  );
+  // By line, where the flag before begins; Infinity where there is no room.
+  const before: [number, number] = [-1, -1];
+  for (const other of placed) {
+    if (start + width + flagSize.gap <= other.x) continue;
+    const isFree = start >= other.x + other.width + flagSize.gap;
+    before[other.line] = Math.max(before[other.line], isFree ? other.x : Infinity);
+  }
   // The line whose flag before is the farther one: that one has its words to show, too.
-  const before = (line: number): number =>
-    Math.max(-1, ...placed.filter((other) => other.line === line && other.x < start).map((other) => other.x));
-  const [line] = free.toSorted((a, b) => before(a) - before(b) || a - b);
-  if (line !== undefined) placed.push({ flag, x: start, line, text, width });
+  const line = before[1] < before[0] ? 1 : 0;
+  if (before[line] < Infinity) placed.push({ flag, x: start, line, text, width });
 }
 
 /** Gives a placed flag its long words as far as the next flag of its line lets it. */

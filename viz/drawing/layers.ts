@@ -9,7 +9,6 @@ import { drawArrows, drawDensity, drawSelectedMessage, drawTraces } from './mess
 import { drawClientNotes, drawOperationPath, drawOperations } from './operations.ts';
 import { addCross, type Pen, roundedRect } from './pen.ts';
 import type { Row } from './rows.ts';
-import { alpha } from './theme.ts';
 import { drawWatches } from './watches.ts';
 
 /** From the back to the front. */
@@ -142,8 +141,9 @@ function addMark({ context }: Frame, row: Row, sort: RareSort, x: number): void 
 
 function paintMarks({ context, palette }: Frame, sort: RareSort): void {
   if (sort === 'drop' || sort === 'peer') {
-    context.strokeStyle = sort === 'drop' ? alpha(palette.fault, 0.9) : palette.muted;
-    context.lineWidth = 1.2;
+    context.strokeStyle = sort === 'drop' ? palette.fault : palette.muted;
+    // Up to one pixel a canvas draws lines as lines; anything thicker is an outline to fill, at many times the cost.
+    context.lineWidth = 1;
     context.stroke();
     return;
   }

@@ -167,16 +167,11 @@ export function drawSelectedMessage(frame: Frame): void {
   drawArrow(frame, row, line, 2.2);
 }
 
-let kept: PixelLayer | null = null;
-
 /** Thousands of messages at once: lines added up in the pixel layer, brighter where more of them run. */
 export function drawTraces(frame: Frame): void {
   if (frame.detail !== 'traces') return;
   const image = emptyImage(frame);
-  const { width, height } = image;
-  if (kept === null || kept.width !== width || kept.height !== height) kept = new PixelLayer(width, height);
-  const layer = kept;
-  layer.clear();
+  const layer = new PixelLayer(image.width, image.height);
   const { messages } = frame.model;
   const [first, end] = rowsTouching(messages, frame.window.startNs, frame.window.endNs);
   for (let row = first; row < end; row++) {
@@ -184,145 +179,77 @@ export function drawTraces(frame: Frame): void {
     const line = arrowLine(frame, row);
     if (line === null) continue;
     const group = messages.groups[row] as number;
-    const amount = group === Group.heartbeat ? 0.35 : 1;
-    layer.line(line.x0, line.y0 - frame.scrollY, line.x1, line.y1 - frame.scrollY, group, amount);
+    layer.line(line.x0, line.y0 - frame.scrollY, line.x1, line.y1 - frame.scrollY, group);
   }
-  layer.tone(image.data, frame.palette, 3);
+  layer.tone(new Uint32Array(image.data.buffer), frame.palette);
   putImage(frame, image);
 }
 
-/** In place of a hue: lines of several. */
-const mixedHue = 255;
+/** What a line adds to its pixels, by group, and from how much on a pixel is opaque. */
+const amounts = groupNames.map((name) => (name === 'heartbeat' ? 7 : 20));
+const opaqueAmount = 60;
+const opacities = Uint8Array.from({ length: opaqueAmount + 1 }, (_, total) =>
+  Math.round((255 * Math.log1p(total / 20)) / Math.log1p(opaqueAmount / 20)),
+);
 
 /**
- * The pixel layer: amounts are added up in typed arrays and turned into colours with a logarithmic tone map, so that its cost
- * follows the pixels that lines touch, and equal input gives equal bytes. Most pixels see lines of one hue only, for which their
- * total tells all; the others have a slot with an amount for each hue. `clear` makes it good for the next picture without a new
- * allocation.
+ * The pixel layer: a pixel has the mean colour of the lines that touch it, and an opacity that grows with the logarithm of their amount.
+ * Where thousands of lines are in view they are steep, so a line is kept as the rows where it enters and leaves each column, and a row of
+ * the picture is the one above it but for those. The cost follows the columns that lines cross, not their pixels.
+ *
+ *     row 0   . # .     enters column 1
+ *     row 1   . # .
+ *     row 2   . . #     leaves column 1, enters column 2
  */
 export class PixelLayer {
-  readonly width: number;
-  readonly height: number;
-  private readonly totals: Float32Array;
-  private readonly touched: Uint32Array;
-  /** By touched pixel, the hue of its lines, or `mixedHue`. */
-  private readonly pixelHues: Uint8Array;
-  /** By pixel of several hues, its slot. */
-  private readonly slots: Uint32Array;
-  private mixedCounts = new Float32Array(0);
-  private mixedCount = 0;
-  private touchedCount = 0;
-  private readonly hues = groupNames.length;
+  private readonly width: number;
+  /** By row: 16 column + 2 group, and 1 more where the line leaves. */
+  private readonly edges: number[][];
 
   constructor(width: number, height: number) {
     this.width = width;
-    this.height = height;
-    this.totals = new Float32Array(width * height);
-    this.touched = new Uint32Array(width * height);
-    this.pixelHues = new Uint8Array(width * height);
-    this.slots = new Uint32Array(width * height);
+    this.edges = Array.from({ length: height }, () => []);
   }
 
-  clear(): void {
-    const { totals, touched } = this;
-    for (let i = 0; i < this.touchedCount; i++) totals[touched[i] as number] = 0;
-    this.touchedCount = 0;
-    this.mixedCount = 0;
-  }
-
-  /** A line of one pixel per step along its longer side. */
-  line(x0: number, y0: number, x1: number, y1: number, hue: number, amount: number): void {
-    const steps = Math.max(1, Math.ceil(Math.max(Math.abs(x1 - x0), Math.abs(y1 - y0))));
-    const stepX = (x1 - x0) / steps;
-    const stepY = (y1 - y0) / steps;
-    const { width, height, totals, touched, pixelHues } = this;
-    let count = this.touchedCount;
-    for (let i = 0; i <= steps; i++) {
-      const x = x0 + i * stepX;
-      const y = y0 + i * stepY;
-      if (x < 0 || y < 0 || x >= width || y >= height) continue;
-      const pixel = (y | 0) * width + (x | 0);
-      const total = totals[pixel] as number;
-      if (total === 0) {
-        touched[count++] = pixel;
-        pixelHues[pixel] = hue;
-      } else if (pixelHues[pixel] !== hue) this.mix(pixel, total, hue, amount);
-      totals[pixel] = total + amount;
+  /** `x0` is at most `x1`: time goes to the right. */
+  line(x0: number, y0: number, x1: number, y1: number, group: number): void {
+    const { edges } = this;
+    const slope = (y1 - y0) / (x1 - x0);
+    const last = Math.min(this.width - 1, Math.floor(x1));
+    for (let x = Math.max(0, Math.floor(x0)); x <= last; x++) {
+      const from = x > x0 ? y0 + (x - x0) * slope : y0;
+      const to = x + 1 < x1 ? y0 + (x + 1 - x0) * slope : y1;
+      const top = Math.floor(Math.min(from, to));
+      const end = Math.max(top + 1, Math.floor(Math.max(from, to)));
+      if (end <= 0) continue;
+      edges[Math.max(0, top)]?.push(16 * x + 2 * group);
+      edges[end]?.push(16 * x + 2 * group + 1);
     }
-    this.touchedCount = count;
   }
 
-  /** Adds to a pixel of several hues, or to one that now becomes one. */
-  private mix(pixel: number, total: number, hue: number, amount: number): void {
-    const { hues, slots, pixelHues } = this;
-    const before = pixelHues[pixel] as number;
-    if (before !== mixedHue) {
-      const from = this.mixedCount * hues;
-      slots[pixel] = this.mixedCount++;
-      pixelHues[pixel] = mixedHue;
-      if (from + hues > this.mixedCounts.length) {
-        const grown = new Float32Array(Math.max(4096 * hues, 2 * this.mixedCounts.length));
-        grown.set(this.mixedCounts);
-        this.mixedCounts = grown;
+  /** Writes every pixel, as `packed` does. */
+  tone(pixels: Uint32Array, palette: Palette): void {
+    const { width } = this;
+    const colors = groupNames.map((_, group) => rgbOf(groupColor(palette, group)));
+    const sums = () => new Int32Array(width);
+    const [totals, reds, greens, blues] = [sums(), sums(), sums(), sums()];
+    const row = new Uint32Array(width);
+    this.edges.forEach((edges, y) => {
+      for (const edge of edges) {
+        const x = edge >> 4;
+        const group = (edge >> 1) & 7;
+        const amount = (amounts[group] as number) * (1 - 2 * (edge & 1));
+        const color = colors[group] as Rgb;
+        const total = (totals[x] = (totals[x] as number) + amount);
+        const red = (reds[x] = (reds[x] as number) + amount * color[0]);
+        const green = (greens[x] = (greens[x] as number) + amount * color[1]);
+        const blue = (blues[x] = (blues[x] as number) + amount * color[2]);
+        const opacity = opacities[Math.min(total, opaqueAmount)] as number;
+        row[x] = total === 0 ? 0 : packed(red / total, green / total, blue / total, opacity);
       }
-      this.mixedCounts.fill(0, from, from + hues);
-      this.mixedCounts[from + before] = total;
-    }
-    const at = (slots[pixel] as number) * hues + hue;
-    this.mixedCounts[at] = (this.mixedCounts[at] as number) + amount;
+      pixels.set(row, y * width);
+    });
   }
-
-  /** Writes non-premultiplied RGBA of the pixels that were drawn on. `full` is the count that is drawn opaque. */
-  tone(into: Uint8ClampedArray, palette: Palette, full: number): void {
-    const colors: Rgb[] = groupNames.map((_, group) => rgbOf(groupColor(palette, group)));
-    const pure = Uint32Array.from(colors, ([red, green, blue]) => (blue << 16) | (green << 8) | red);
-    const pixels = new Uint32Array(into.buffer, into.byteOffset, into.length / 4);
-    const { totals, touched, pixelHues, slots } = this;
-    const scale = 255 / Math.log1p(full);
-    let lastTotal = -1;
-    let opacity = 0;
-    for (let i = 0; i < this.touchedCount; i++) {
-      const pixel = touched[i] as number;
-      const total = totals[pixel] as number;
-      // Pixels beside each other have mostly been touched equally often.
-      if (total !== lastTotal) {
-        lastTotal = total;
-        opacity = total >= full ? 255 : roundHalfToEven(Math.log1p(total) * scale);
-      }
-      const hue = pixelHues[pixel] as number;
-      const color =
-        hue === mixedHue ? this.mixed(slots[pixel] as number, total, colors) : (pure[hue] as number);
-      pixels[pixel] = (opacity << 24) | color;
-    }
-  }
-
-  /** The mean of a pixel's hues as blue, green and red, as they lie in memory where the lowest byte is first: wherever browsers run. */
-  private mixed(slot: number, total: number, colors: readonly Rgb[]): number {
-    const { mixedCounts, hues } = this;
-    let red = 0;
-    let green = 0;
-    let blue = 0;
-    for (let hue = 0; hue < hues; hue++) {
-      const count = mixedCounts[slot * hues + hue] as number;
-      if (count === 0) continue;
-      const color = colors[hue] as Rgb;
-      red += count * color[0];
-      green += count * color[1];
-      blue += count * color[2];
-    }
-    return (
-      (roundHalfToEven(blue / total) << 16) |
-      (roundHalfToEven(green / total) << 8) |
-      roundHalfToEven(red / total)
-    );
-  }
-}
-
-/** As storing into clamped bytes rounds, for numbers from 0 to 255. */
-function roundHalfToEven(value: number): number {
-  const floor = Math.floor(value);
-  const rest = value - floor;
-  return rest > 0.5 || (rest === 0.5 && floor % 2 === 1) ? floor + 1 : floor;
 }
 
 const columnWidth = 2;
@@ -335,105 +262,71 @@ const stackOrder = [1, 2, 3, 4, 0, 5] as const;
  */
 export function drawDensity(frame: Frame): void {
   if (frame.detail !== 'density') return;
-  const columns = Math.max(1, Math.ceil(frame.width / columnWidth));
-  const lanes = frame.rows.list.filter((row) => row.lane.kind === 'member');
-  const counted = lanes.map((row) => {
-    const traffic = frame.model.traffic[row.lane.id];
-    return {
-      row,
-      sent: countColumns(frame, traffic?.sent, columns),
-      received: countColumns(frame, traffic?.received, columns),
-    };
-  });
-  let most = 1;
-  for (const { sent, received } of counted) most = Math.max(most, largest(sent), largest(received));
+  const stacks = frame.rows.list
+    .filter((row) => row.lane.kind === 'member')
+    .flatMap((row) => {
+      const traffic = frame.model.traffic[row.lane.id];
+      return [stackOf(frame, row, -1, traffic?.sent), stackOf(frame, row, 1, traffic?.received)];
+    });
+  const most = Math.max(1, ...stacks.map(({ sums }) => Math.max(...(sums.at(-1) ?? []))));
   const image = emptyImage(frame);
-  for (const { row, sent, received } of counted) {
-    drawStack(frame, image, row, sent, -1, most);
-    drawStack(frame, image, row, received, 1, most);
-  }
+  for (const stack of stacks) drawStack(frame, image, stack, most);
   putImage(frame, image);
 }
 
-function countColumns(
-  frame: Frame,
-  indexes: LaneTraffic['sent'] | undefined,
-  columns: number,
-): readonly Uint32Array[] {
-  return groupNames.map((_, group) => {
-    const counts = new Uint32Array(columns);
-    const index = indexes?.[group];
-    const endNs = frame.window.startNs + columns * columnWidth * frame.nsPerPixel;
-    if (index !== undefined) addCounts(index, frame.window.startNs, endNs, counts);
-    return counts;
+interface Stack {
+  readonly row: Row;
+  readonly direction: 1 | -1;
+  /** For each place in `stackOrder`, by column: the messages of its group and of those before it. */
+  readonly sums: readonly Uint32Array[];
+}
+
+function stackOf(frame: Frame, row: Row, direction: 1 | -1, indexes: LaneTraffic['sent'] = []): Stack {
+  const { startNs } = frame.window;
+  const counts = new Uint32Array(Math.max(1, Math.ceil(frame.width / columnWidth)));
+  const endNs = startNs + counts.length * columnWidth * frame.nsPerPixel;
+  const sums = stackOrder.map((group) => {
+    const index = indexes[group];
+    if (index !== undefined) addCounts(index, startNs, endNs, counts);
+    return counts.slice();
   });
-}
-
-function totalAt(counts: readonly Uint32Array[], column: number): number {
-  let total = 0;
-  for (const group of counts) total += group[column] as number;
-  return total;
-}
-
-function largest(counts: readonly Uint32Array[]): number {
-  let most = 0;
-  const columns = counts[0]?.length ?? 0;
-  for (let column = 0; column < columns; column++) most = Math.max(most, totalAt(counts, column));
-  return most;
+  return { row, direction, sums };
 }
 
 /** Pixels, not paths: at full zoom a picture has tens of thousands of these bars. */
-function drawStack(
-  frame: Frame,
-  image: ImageData,
-  row: Row,
-  counts: readonly Uint32Array[],
-  direction: 1 | -1,
-  most: number,
-): void {
+function drawStack(frame: Frame, image: ImageData, { row, direction, sums }: Stack, most: number): void {
   const base = Math.round(row.center - frame.scrollY) + direction * 13;
-  const room = Math.max(6, row.height / 2 - 16);
-  const scale = room / Math.log1p(most);
+  const scale = Math.max(6, row.height / 2 - 16) / Math.log1p(most);
   const pixels = new Uint32Array(image.data.buffer);
-  const { width } = image;
-  const inks = groupNames.map((_, group) => {
+  const { width, height } = image;
+  const totals = sums.at(-1) as Uint32Array;
+  // How many steps from the base lie inside the picture, so that pixels need no look of their own.
+  const [first, last] = direction < 0 ? [base + 1 - height, base + 1] : [-base, height - base];
+  const reached = new Int32Array(totals.length);
+  const shares = new Float64Array(totals).map((total) => (Math.log1p(total) * scale) / total);
+  stackOrder.forEach((group, place) => {
     const color = rgbOf(groupColor(frame.palette, group));
-    const opacity = group === 5 ? 0.5 : 0.78;
+    const opacity = group === Group.heartbeat ? 128 : 199;
     // The second pixel of a column is paler: that keeps single columns apart.
-    return [packed(color, opacity), packed(color, opacity * 0.6)] as const;
-  });
-  const columns = counts[0]?.length ?? 0;
-  for (let column = 0; column < columns; column++) {
-    const total = totalAt(counts, column);
-    if (total === 0) continue;
-    const height = Math.log1p(total) * scale;
-    let sum = 0;
-    let from = 0;
-    for (const group of stackOrder) {
-      const count = counts[group]?.[column] as number;
-      if (count === 0) continue;
-      sum += count;
-      const to = Math.max(1, Math.round((sum / total) * height));
-      const [strong, pale] = inks[group] as readonly [number, number];
-      // Both ends of the stretch lie inside the picture, so that its pixels need no look of their own.
-      const last = direction < 0 ? Math.min(to, base + 1) : Math.min(to, image.height - base);
-      const first = direction < 0 ? Math.max(from, base + 1 - image.height) : Math.max(from, -base);
-      const stride = direction * width;
-      let at = (base + direction * first) * width + column * columnWidth;
-      const paired = column * columnWidth + 1 < width;
-      for (let step = first; step < last; step++) {
+    const [strong, pale] = [packed(...color, opacity), packed(...color, opacity * 0.6)];
+    const [own, before] = [sums[place] as Uint32Array, sums[place - 1] ?? new Uint32Array(totals.length)];
+    for (let column = 0, x = 0; column < own.length; column++, x += columnWidth) {
+      if (own[column] === before[column]) continue;
+      const from = Math.max(first, reached[column] as number);
+      const to = Math.max(1, ((own[column] as number) * (shares[column] as number) + 0.5) | 0);
+      reached[column] = to;
+      for (let step = from, end = Math.min(to, last); step < end; step++) {
+        const at = (base + direction * step) * width + x;
         pixels[at] = strong;
-        if (paired) pixels[at + 1] = pale;
-        at += stride;
+        if (x + 1 < width) pixels[at + 1] = pale;
       }
-      from = Math.max(from, to);
     }
-  }
+  });
 }
 
-/** RGBA as one number, as it lies in memory on a machine that stores the lowest byte first (all that run browsers do). */
-function packed([red, green, blue]: Rgb, opacity: number): number {
-  return ((Math.round(255 * opacity) << 24) | (blue << 16) | (green << 8) | red) >>> 0;
+/** RGBA, each up to 255, as one number, as it lies in memory on a machine that stores the lowest byte first (all that run browsers do). */
+function packed(red: number, green: number, blue: number, opacity: number): number {
+  return (opacity << 24) | (blue << 16) | (green << 8) | red;
 }
 
 let canvas: HTMLCanvasElement | null = null;

@@ -79,8 +79,12 @@ function drawOperation(frame: Frame, row: Row, operation: Operation, nextNs: num
   } else {
     const failed = operation.status === Status.fail;
     context.fillStyle = failed ? alpha(color, 0.16) : isWrite(operation) ? color : alpha(color, 0.55);
-    roundedRect(context, seen.x, y, width, height, 3);
-    context.fill();
+    // Nobody sees the corners of a thin bar, and they are most of its cost.
+    if (width < thinWidth) context.fillRect(seen.x, y, width, height);
+    else {
+      roundedRect(context, seen.x, y, width, height, 3);
+      context.fill();
+    }
   }
   if (width > 26) drawOperationWords(frame, operation, row, seen.x, width);
   drawPlace(frame, operation, y, height);

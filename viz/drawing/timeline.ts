@@ -22,7 +22,7 @@ import { palettes, type Theme } from './theme.ts';
 const axisHeight = 30;
 /** A run of so many events is first drawn in pieces, of at most this many milliseconds, so that the page answers meanwhile. */
 const manyEvents = 200_000;
-const pieceMs = 12;
+const pieceMs = 20;
 
 /** The lanes over time: a canvas for what is many, SVG for the axis and what is selected, labels in the gutter. */
 export class Timeline {
@@ -107,8 +107,8 @@ export class Timeline {
     const ratio = Math.min(2, devicePixelRatio || 1);
     this.canvas.width = Math.round(this.width * ratio);
     this.canvas.height = Math.round(this.height * ratio);
-    this.canvas.style.width = `${this.width}px`;
-    this.canvas.style.height = `${this.height}px`;
+    for (const { style } of [this.canvas, this.overlay])
+      Object.assign(style, { width: `${this.width}px`, height: `${this.height}px` });
     this.scrollBy(0);
     this.session.tell('size');
   }
@@ -122,7 +122,7 @@ export class Timeline {
   }
 
   private draw(): void {
-    const context = this.canvas.getContext('2d');
+    const context = this.canvas.getContext('2d', { alpha: false });
     if (this.width === 0 || context === null) return;
     const { window } = this.session;
     const scale = scaleLinear([window.startNs, window.endNs], [0, this.width]);
@@ -221,7 +221,6 @@ function drawOverlay(
   { cursorNs, playheadNs }: Pick<Session, 'cursorNs' | 'playheadNs'>,
 ): void {
   const root = select(overlay);
-  root.attr('width', frame.width).attr('height', frame.height);
   const cursorX = cursorNs < 0 ? -1 : xOf(frame, cursorNs);
   const cursor = cursorX >= 0 && cursorX <= frame.width ? [cursorX] : [];
   root

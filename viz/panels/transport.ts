@@ -12,6 +12,9 @@ import type { RunModel } from '../model/run_model.ts';
 import { later, t, tickText, translated } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 
+/** A view that has not moved for so long has come to rest. */
+const restMs = 80;
+
 /** With reduced motion time goes on in steps as long as these. */
 const calmStepMs = 500;
 /** However late a turn comes, as after a sleep of the computer, it makes up for no more than this. */
@@ -61,10 +64,16 @@ export class TransportBar {
       this.speedChoice(),
       this.rate,
     );
+    let resting: ReturnType<typeof setTimeout> | undefined;
     session.onChange((change) => {
       // Somebody wants to look at something else.
       if (change === 'selection' && this.playing && !this.moving) this.stop();
-      else if (change === 'playhead' || change === 'selection' || change === 'window') this.render();
+      else if (change === 'playhead' || change === 'selection') this.render();
+      else if (change === 'window') {
+        // Nobody reads numbers that change in every frame of a zoom, and each change lays the page out anew.
+        clearTimeout(resting);
+        resting = setTimeout(() => this.render(), restMs);
+      }
     });
     this.render();
   }
