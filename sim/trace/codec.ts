@@ -129,18 +129,19 @@ function encodeStrings(trace: RecordedEvents): Uint8Array {
 
 /** Reads a file back and checks its digest against its rows. Throws TraceFormatError. */
 export function decodeRunFile(bytes: Uint8Array): RunFile {
-  const { info, columns } = decodeColumns(bytes, false);
-  const trace = traceOf(columns);
+  const sections = readSections(bytes, true);
+  const info = readInfo(sections[0] as Uint8Array);
+  const trace = traceOf(readColumns(sections));
   checkDigest(info, trace.digestText);
   return { info, trace };
 }
 
-/** The same as arrays. `verify`: whether the events are held against the digest of the file's head. Throws TraceFormatError. */
+/** The same as arrays. `verify`: whether checksums and digest are looked at; not by the second of two who read one file. Throws TraceFormatError. */
 export function decodeColumns(
   bytes: Uint8Array,
   verify = true,
 ): { readonly info: RunInfo; readonly columns: TraceColumns } {
-  const sections = readSections(bytes);
+  const sections = readSections(bytes, verify);
   const info = readInfo(sections[0] as Uint8Array);
   const columns = readColumns(sections);
   if (verify) checkDigest(info, digestOf(columns));
@@ -167,7 +168,7 @@ const sectionNames = [
   'texts',
 ];
 
-function readSections(bytes: Uint8Array): Uint8Array[] {
+function readSections(bytes: Uint8Array, verify: boolean): Uint8Array[] {
   const found = fromBytes(bytes.subarray(0, magic.length));
   if (found !== magic) {
     const shown = found.length === 0 ? 'an empty file' : JSON.stringify(toText(found));
@@ -182,7 +183,7 @@ function readSections(bytes: Uint8Array): Uint8Array[] {
     const length = readU32(bytes, at, name);
     const body = bytes.subarray(at + 4, at + 4 + length);
     const sum = readU32(bytes, at + 4 + length, name);
-    if (crc32c(0, body) !== sum) {
+    if (verify && crc32c(0, body) !== sum) {
       const computed = crc32c(0, body).toString(16);
       throw new TraceFormatError(
         `damaged in section "${name}": expected crc ${sum.toString(16)}, found ${computed}`,
@@ -355,7 +356,7 @@ function readSteps(
         zigzag += (byte & 0x7f) * scale;
       }
       checkNumber(byte, scale);
-      value += zigzag % 2 === 0 ? zigzag / 2 : -(zigzag + 1) / 2;
+      value += (zigzag & 1) === 0 ? zigzag / 2 : -(zigzag + 1) / 2;
     }
     into[to] = value;
   }
@@ -428,19 +429,38 @@ function eachText({ textEnds, textBytes }: TraceColumns, visit: (bytes: Uint8Arr
 /** As `Trace.digestText` of the trace that consists of these columns, without making it. */
 function digestOf(columns: TraceColumns): string {
   const rows = new Digest();
-  const { kinds, lanes, timesNs, causes, argumentStarts, argumentsFlat } = columns;
-  for (let i = 0; i < kinds.length; i++) {
-    const kind = kinds[i] as number;
-    rows.fold(kind | ((lanes[i] as number) << 8));
-    rows.foldInteger(timesNs[i] as number);
-    rows.fold(causes[i] as number);
-    const start = argumentStarts[i] as number;
-    const end = start + (arityOfKind[kind] as number);
-    for (let at = start; at < end; at++) rows.foldInteger(argumentsFlat[at] as number);
-  }
+  const words = new Int32Array(rowsAtOnce * (4 + 2 * Math.max(...arityOfKind)));
+  for (let first = 0; first < columns.kinds.length; first += rowsAtOnce)
+    rows.foldAll(words, wordsOf(columns, first, words));
   const texts = new Digest();
   eachText(columns, (bytes) => foldText(texts, bytes));
   return digestOfParts(rows, texts);
+}
+
+const rowsAtOnce = 256;
+
+/** What a trace folds for the rows from `first` on; returns how many words that is. */
+function wordsOf(columns: TraceColumns, first: number, words: Int32Array): number {
+  const { kinds, lanes, timesNs, causes, argumentStarts, argumentsFlat } = columns;
+  let count = 0;
+  for (let i = first, last = Math.min(kinds.length, first + rowsAtOnce); i < last; i++) {
+    const kind = kinds[i] as number;
+    words[count++] = kind | ((lanes[i] as number) << 8);
+    count = putInteger(words, count, timesNs[i] as number);
+    words[count++] = causes[i] as number;
+    const start = argumentStarts[i] as number;
+    const end = start + (arityOfKind[kind] as number);
+    for (let at = start; at < end; at++) count = putInteger(words, count, argumentsFlat[at] as number);
+  }
+  return count;
+}
+
+/** The one or two words of `Digest.foldInteger`. */
+function putInteger(words: Int32Array, at: number, value: number): number {
+  words[at] = value;
+  if (words[at] === value) return at + 1;
+  words[at + 1] = Math.floor(value / 0x100000000);
+  return at + 2;
 }
 
 function foldText(into: Digest, bytes: Uint8Array): void {

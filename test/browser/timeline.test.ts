@@ -75,7 +75,6 @@ describePage('the timeline page', (stage) => {
     await page.keyboard.press('Escape');
     await page.keyboard.press('x');
     await page.waitForSelector('dialog.export[open]');
-    // Above a size, two workers share the reading.
     const long = stage.files.write('long.detcd', encodeRunFile(syntheticRun({ events: 60_000 })));
     await page.setInputFiles('input[aria-label="Trace file"]', long);
     await page.waitForFunction(`document.querySelector('.facts')?.textContent.includes('60,0')`);
@@ -83,6 +82,34 @@ describePage('the timeline page', (stage) => {
     expect(errors).toEqual([]);
     await page.close();
   });
+
+  it.each([
+    [2, 1],
+    [8, 2],
+  ])(
+    'reads a long file on %i cores with %i workers, and says where a damaged one is',
+    async (cores, workers) => {
+      const { page } = await stage.browser.open(stage.home);
+      await page.evaluate(`{
+      Object.defineProperty(navigator, 'hardwareConcurrency', { value: ${cores} });
+      const { postMessage } = Worker.prototype;
+      window.parts = [];
+      Worker.prototype.postMessage = function (message, ...rest) {
+        if (message.part) parts.push(message.part);
+        postMessage.call(this, message, ...rest);
+      };
+    }`);
+      const bytes = encodeRunFile(syntheticRun({ events: 60_000 }));
+      // The first event's kind becomes one that there is not.
+      const damaged = bytes.with(24 + new DataView(bytes.buffer).getUint32(12, true), 255);
+      await page.setInputFiles('input[type=file]', stage.files.write('damaged.detcd', damaged));
+      expect(await page.locator('.error').textContent()).toContain('damaged in section "kinds"');
+      await page.setInputFiles('input[type=file]', stage.files.write('whole.detcd', bytes));
+      await page.waitForFunction(`document.querySelector('.facts')?.textContent.includes('60,0')`);
+      expect(await page.evaluate('parts.length')).toBe(2 * workers);
+      await page.close();
+    },
+  );
 
   it('says what is wrong with a damaged, a foreign and a missing file, and shows a good one afterwards', async () => {
     const { page } = await stage.browser.open(stage.home);

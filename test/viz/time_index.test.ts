@@ -1,6 +1,17 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type TimeIndex, addCounts, countBetween, gallop, lowerBound, visitColumns } from './page_model.ts';
+import { Kind, type KindName } from '../../sim/trace/kinds.ts';
+import {
+  type TimeIndex,
+  type TraceView,
+  addCounts,
+  byLane,
+  eventsOf,
+  countBetween,
+  gallop,
+  lowerBound,
+  visitColumns,
+} from './page_model.ts';
 
 function indexOf(times: readonly number[]): TimeIndex {
   const sorted = times.toSorted((a, b) => a - b);
@@ -8,6 +19,31 @@ function indexOf(times: readonly number[]): TimeIndex {
 }
 
 const times = fc.array(fc.integer({ min: 0, max: 30_000_000_000 }), { maxLength: 200 });
+
+describe('events by kind and lane', () => {
+  it('are those that a pass over the trace finds, also after the trace has grown', () => {
+    const names: KindName[] = ['send', 'deliver', 'crash', 'role'];
+    const events = fc.array(fc.tuple(fc.constantFrom(...names), fc.constantFrom(0, 1, 2, 65_535)));
+    fc.assert(
+      fc.property(events, fc.subarray(names), (all, asked) => {
+        const kinds = Uint8Array.from(all, ([name]) => Kind[name]);
+        const trace = { kinds, lanes: Uint16Array.from(all, ([, lane]) => lane) } as TraceView;
+        for (const length of [all.length >> 1, all.length]) {
+          const found = eventsOf(Object.assign(trace, { length }), ...asked);
+          const meant = all
+            .slice(0, length)
+            .flatMap(([name], event) => (asked.includes(name) ? [event] : []));
+          expect([...found]).toEqual(meant);
+          expect([...byLane(trace, found)].map(([lane, own]) => [lane, [...own]])).toEqual(
+            [0, 1, 2, 65_535]
+              .map((lane) => [lane, meant.filter((event) => trace.lanes[event] === lane)] as const)
+              .filter(([, own]) => own.length > 0),
+          );
+        }
+      }),
+    );
+  });
+});
 
 describe('time index', () => {
   it('finds the first entry at or after a moment, also from nearby', () => {

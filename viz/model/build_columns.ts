@@ -10,7 +10,7 @@ import { clientNotes } from './notes.ts';
 import { operationColumns } from './operations.ts';
 import { rareEvents } from './rare.ts';
 import type { RunColumns } from './run_model.ts';
-import { ColumnTrace, effectColumns, eventsOf } from './trace.ts';
+import { byKindOf, ColumnTrace, effectColumns, eventsOf } from './trace.ts';
 
 /** With the check of the digest as much work as the rest, so that two workers can share it. */
 type WorkColumns = Pick<RunColumns, 'syncs' | 'effects'>;
@@ -24,7 +24,7 @@ function durationOf(info: RunInfo, { timesNs }: TraceColumns): number {
 export function* buildColumns(info: RunInfo, columns: TraceColumns): Generator<void, RunColumns> {
   const traffic = yield* trafficColumns(info, columns);
   yield;
-  return { ...traffic, ...(yield* workColumns(info, columns)) };
+  return { ...traffic, ...(yield* workColumns(info, columns, new ColumnTrace(columns, traffic.byKind))) };
 }
 
 /** The trace, once it is seen that all of it is on lanes that the run has: there is memory taken for each lane up to the highest. */
@@ -35,20 +35,30 @@ function placed({ lanes }: RunInfo, columns: TraceColumns): ColumnTrace {
       `expected event ${event} to be on one of ${lanes.length} lanes, found ${lane}`,
     );
   };
-  const highest = columns.lanes.reduce((most, lane) => Math.max(most, lane), 0);
+  const highest = highestOf(columns.lanes);
   if (highest >= lanes.length) refuse(columns.lanes.indexOf(highest), highest);
-  for (const event of eventsOf(trace, 'send', 'requestSend', 'responseSend')) {
-    const to = trace.arg(event, sendTo);
-    if (to < 0 || to >= lanes.length) refuse(event, to);
+  const sends = eventsOf(trace, 'send', 'requestSend', 'responseSend');
+  for (let i = 0; i < sends.length; i++) {
+    const to = trace.arg(sends[i] as number, sendTo);
+    if (to < 0 || to >= lanes.length) refuse(sends[i] as number, to);
   }
   return trace;
+}
+
+function highestOf(lanes: Uint16Array): number {
+  let highest = 0;
+  for (let i = 0; i < lanes.length; i++) highest = Math.max(highest, lanes[i] as number);
+  return highest;
 }
 
 /** The first argument of all that is sent. */
 const sendTo = argument('send', 'to');
 
-export function* workColumns(info: RunInfo, columns: TraceColumns): Generator<void, WorkColumns> {
-  const trace = placed(info, columns);
+export function* workColumns(
+  info: RunInfo,
+  columns: TraceColumns,
+  trace = placed(info, columns),
+): Generator<void, WorkColumns> {
   const durationNs = durationOf(info, columns);
   const syncs = diskWork(trace, durationNs);
   yield;
@@ -86,6 +96,7 @@ export function* trafficColumns(info: RunInfo, columns: TraceColumns): Generator
     notes: clientNotes(trace, info.lanes),
     cuts: cutSpans(info.interventions, members, durationNs),
     rare,
+    byKind: byKindOf(trace),
   };
 }
 

@@ -136,7 +136,7 @@ class LaneDisk {
 /** Keeps the order: what a crash cuts off is listed by its start. */
 function removeAt(list: number[], at: number): void {
   for (let i = at + 1; i < list.length; i++) list[i - 1] = list[i] as number;
-  list.length--;
+  list.pop();
 }
 
 /** Disk work by lane id. */

@@ -53,16 +53,21 @@ class UnpackedError extends Error {}
 export async function inflated(packed: Uint8Array, format: CompressionFormat): Promise<Uint8Array> {
   const bytesMax = unpackedBytesMax(packed.length);
   let length = 0;
-  const count = new TransformStream<Uint8Array, Uint8Array>({
-    transform(piece, out) {
-      length += piece.length;
-      if (length > bytesMax)
-        throw new UnpackedError(`expected at most ${bytesMax} bytes behind the packing, found more`);
-      out.enqueue(piece);
-    },
-  });
-  const stream = new Blob([packed as BlobPart]).stream().pipeThrough(new DecompressionStream(format));
-  return new Uint8Array(await new Response(stream.pipeThrough(count)).arrayBuffer());
+  const pieces: Uint8Array[] = [];
+  const { readable, writable } = new DecompressionStream(format);
+  const [reader, writer] = [readable.getReader(), writable.getWriter()];
+  // What fails is told to the reader, too.
+  Promise.all([writer.write(packed as Uint8Array<ArrayBuffer>), writer.close()]).catch(() => undefined);
+  // oxlint-disable-next-line no-await-in-loop
+  for (let read = await reader.read(); !read.done; read = await reader.read()) {
+    length += read.value.length;
+    if (length > bytesMax)
+      throw new UnpackedError(`expected at most ${bytesMax} bytes behind the packing, found more`);
+    pieces.push(read.value);
+  }
+  const whole = new Uint8Array(length);
+  pieces.reduce((at, piece) => (whole.set(piece, at), at + piece.length), 0);
+  return whole;
 }
 
 /** Lets the page paint and answer between two pieces of work. */

@@ -72,7 +72,7 @@ const clientResponse = messageType('response', later('client response'), 'client
 export function typeOf(number: number, own: readonly string[] = []): MessageType {
   if (number === requestType) return clientRequest;
   if (number === responseType) return clientResponse;
-  const name = own[number - ownMessageTypes.first];
+  const name = isOwn(number) ? own[number - ownMessageTypes.first] : undefined;
   if (name !== undefined) return messageType(name, name, 'append');
   return types[number] ?? messageType(`type ${number}`, t`message of type ${number}`, 'append');
 }

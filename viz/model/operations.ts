@@ -70,7 +70,7 @@ export interface OperationColumns {
 export function operationColumns(trace: TraceView, info: RunInfo, endOfRunNs: number): OperationColumns {
   const invokeEvents = eventsOf(trace, 'invoke');
   const ids = invokeEvents.map((event) => trace.arg(event, invokeOperation));
-  const rowsById = Int32Array.from(ids.keys());
+  const rowsById = ids.map((_, row) => row);
   // They are counted as they are invoked, so there is rarely anything to sort.
   if (ids.some((id, row) => row > 0 && id < (ids[row - 1] as number)))
     rowsById.sort((a, b) => (ids[a] as number) - (ids[b] as number) || a - b);
@@ -81,17 +81,17 @@ export function operationColumns(trace: TraceView, info: RunInfo, endOfRunNs: nu
     const row = rowOf(trace.arg(event, returnOperation));
     if (row >= 0) returnEvents[row] = event;
   }
+  const timesOf = (events: Int32Array): Float64Array =>
+    new Float64Array(events).map((event) => (event < 0 ? endOfRunNs : (trace.timesNs[event] as number)));
   const columns = {
     ids,
-    lanes: Uint16Array.from(invokeEvents, (event) => trace.lanes[event] as number),
+    lanes: new Uint16Array(invokeEvents.map((event) => trace.lanes[event] as number)),
     invokeEvents,
     returnEvents,
-    startNs: Float64Array.from(invokeEvents, (event) => trace.timesNs[event] as number),
-    endNs: Float64Array.from(returnEvents, (event) =>
-      event < 0 ? endOfRunNs : (trace.timesNs[event] as number),
-    ),
-    statuses: Uint8Array.from(returnEvents, (event) =>
-      event < 0 ? Status.unknown : trace.arg(event, returnStatus),
+    startNs: timesOf(invokeEvents),
+    endNs: timesOf(returnEvents),
+    statuses: new Uint8Array(
+      returnEvents.map((event) => (event < 0 ? Status.unknown : trace.arg(event, returnStatus))),
     ),
     sortedIds,
     rowsById,
@@ -127,6 +127,8 @@ export class OperationTable {
   private readonly trace: TraceView;
   private readonly made = new Map<number, Operation>();
   private readonly illegal = new Map<number, string>();
+  /** Asked of every operation in every picture. */
+  private readonly illegalRows: Uint8Array;
 
   constructor(columns: OperationColumns, trace: TraceView, info: RunInfo) {
     this.columns = columns;
@@ -137,6 +139,9 @@ export class OperationTable {
       if (first !== undefined && !this.illegal.has(first))
         this.illegal.set(first, inSeconds(violation.sentence));
     }
+    this.illegalRows = new Uint8Array(this.length);
+    for (const id of this.illegal.keys())
+      this.illegalRows[rowOfId(columns.sortedIds, columns.rowsById, id)] = 1;
   }
 
   /** Rows of a client's operations in the order of their invocation. */
@@ -145,7 +150,7 @@ export class OperationTable {
   }
 
   isIllegal(row: number): boolean {
-    return this.illegal.has(this.columns.ids[row] as number);
+    return this.illegalRows[row] === 1;
   }
 
   /** -1 for none. */

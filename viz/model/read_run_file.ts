@@ -1,6 +1,6 @@
 /**
  * From the bytes of a trace file to what the page draws. The work is done in workers, so that the page can paint meanwhile: one for a short
- * file; two for a long one, each of which reads it and derives half of the columns.
+ * file; two for a long one on a machine with cores to spare, each of which reads it and derives half of the columns.
  */
 import { type LoadMessage, type LoadRequest, type Progress, turn } from './load_protocol.ts';
 import { LoadWorker } from './load_worker_class.ts';
@@ -12,11 +12,12 @@ const sharedBytesMin = 300_000;
 
 /** Workers that nobody has asked for anything yet. */
 const idle: Worker[] = [];
-const idleMax = 2;
+/** Each of two unpacks and decodes the whole file: on two cores, which the compiler and the page need too, one is as fast. */
+const workersMax = (): number => (navigator.hardwareConcurrency > 2 ? 2 : 1);
 
 /** Starts the workers while the file is still on its way, or being chosen: that takes as long as a tenth of the reading. */
 export function prepareReading(): void {
-  while (idle.length < idleMax) {
+  while (idle.length < workersMax()) {
     const worker = started();
     if (worker === null) return;
     idle.push(worker);
@@ -38,11 +39,16 @@ export async function readRunFile(bytes: Uint8Array, progress: Progress): Promis
 
 /** Null where no worker can be started, as under some policies for file:// pages. */
 async function inWorkers(bytes: Uint8Array, progress: Progress): Promise<RunColumns | null> {
-  const parts = bytes.length < sharedBytesMin ? (['all'] as const) : (['traffic', 'work'] as const);
+  const isShared = bytes.length >= sharedBytesMin && workersMax() > 1;
+  const parts = isShared ? (['work', 'traffic'] as const) : (['all'] as const);
   const workers = parts.map((part) => ({ part, worker: idle.pop() ?? started() }));
   try {
     const answers = workers.map(({ part, worker }) => ask(worker, { bytes, part }, progress));
-    const columns = await Promise.all(answers);
+    // The first one verifies, so it knows best what is wrong with a file.
+    const columns = (await Promise.allSettled(answers)).map((answer) => {
+      if (answer.status === 'rejected') throw answer.reason;
+      return answer.value;
+    });
     return columns.includes(null) ? null : (Object.assign({}, ...columns) as RunColumns);
   } finally {
     for (const { worker } of workers) worker?.terminate();

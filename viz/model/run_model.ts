@@ -9,7 +9,7 @@ import type { LaneProgress, MemberLife } from './members.ts';
 import type { LaneTraffic, MessageTable } from './messages.ts';
 import { type OperationColumns, OperationTable } from './operations.ts';
 import type { RareEvents } from './rare.ts';
-import { ColumnTrace, type EffectColumns, Effects, type TimeIndex } from './trace.ts';
+import { ColumnTrace, type Groups, Effects, type TimeIndex } from './trace.ts';
 
 /**
  * Everything the page draws, derived from one run file: plain data. What grows with the run lies in typed arrays, so that a
@@ -31,11 +31,15 @@ export interface RunColumns {
   readonly notes: ReadonlyMap<number, TimeIndex>;
   readonly cuts: readonly CutSpan[];
   readonly rare: ReadonlyMap<number, RareEvents>;
-  readonly effects: EffectColumns;
+  readonly effects: Groups;
+  readonly byKind: Groups;
 }
 
 /** The columns with ways to read them. Never changed after it was built. */
-export interface RunModel extends Omit<RunColumns, 'trace' | 'operations' | 'effects' | 'flagged'> {
+export interface RunModel extends Omit<
+  RunColumns,
+  'trace' | 'operations' | 'effects' | 'flagged' | 'byKind'
+> {
   readonly flags: readonly Flag[];
   readonly trace: ColumnTrace;
   readonly members: readonly Lane[];
@@ -45,9 +49,9 @@ export interface RunModel extends Omit<RunColumns, 'trace' | 'operations' | 'eff
 }
 
 export function modelOfColumns(columns: RunColumns): RunModel {
-  const { info, flagged, messages, ...derived } = columns;
+  const { info, flagged, messages, byKind, ...derived } = columns;
   checkRecorded(info);
-  const trace = new ColumnTrace(columns.trace);
+  const trace = new ColumnTrace(columns.trace, byKind);
   return {
     ...derived,
     messages: { ...messages, ownTypes: info.messageTypes ?? [] },

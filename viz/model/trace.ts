@@ -2,7 +2,7 @@
  * A recorded trace as the page reads it: the columns of its file (`TraceColumns` in sim/trace/codec.ts), one row for each event. Nothing is
  * an object before it is shown. What is derived from a trace finds its events in one of three ways:
  *
- *     by kind     `eventsOf`    all events of some kinds, in one pass
+ *     by kind     `eventsOf`    all events of some kinds
  *     by time     `TimeIndex`   events of one sort, counted and found by binary search at any zoom
  *     by cause    `Effects`     what each event caused
  */
@@ -20,6 +20,8 @@ export interface TraceView {
   readonly lanes: Uint16Array;
   /** Index of the event that caused this one, -1 for none. */
   readonly causes: Int32Array;
+  /** Kept here by `byKindOf`. */
+  byKind?: Groups | undefined;
   /** Argument `position` of an event, in the order its kind declares. */
   arg(index: number, position: number): number;
   /** The text an argument refers to, '' for none. */
@@ -35,11 +37,14 @@ export class ColumnTrace implements TraceView {
   readonly lanes: Uint16Array;
   readonly causes: Int32Array;
   readonly columns: TraceColumns;
+  byKind: Groups | undefined;
   private readonly starts: Uint32Array;
   private readonly flat: Float64Array;
+  private letters: string | undefined;
 
-  constructor(columns: TraceColumns) {
+  constructor(columns: TraceColumns, byKind?: Groups) {
     this.columns = columns;
+    this.byKind = byKind;
     this.length = columns.kinds.length;
     this.timesNs = columns.timesNs;
     this.kinds = columns.kinds;
@@ -66,7 +71,15 @@ export class ColumnTrace implements TraceView {
     const { textEnds, textBytes } = this.columns;
     const end = textEnds[id];
     if (end === undefined) return '';
-    return utf8.decode(textBytes.subarray(id === 0 ? 0 : (textEnds[id - 1] as number), end));
+    const start = id === 0 ? 0 : (textEnds[id - 1] as number);
+    // Most are ASCII, and cutting one out takes a tenth of decoding it.
+    const text = this.textLetters.slice(start, end);
+    return /\P{ASCII}/u.test(text) ? utf8.decode(textBytes.subarray(start, end)) : text;
+  }
+
+  /** All texts with a letter for each byte, so that a place here is a place in `textBytes`. */
+  get textLetters(): string {
+    return (this.letters ??= new TextDecoder('latin1').decode(this.columns.textBytes));
   }
 }
 
@@ -104,43 +117,67 @@ export function columnsOfTrace(trace: RecordedTrace): TraceColumns {
 }
 
 /**
- * The events of some kinds, in the order of the trace. What is derived from a long trace goes over it here and nowhere else: one loop
- * is compiled once, and a dozen loops in as many functions would each run uncompiled at first.
+ * The events of some kinds, in the order of the trace. What is derived from a long trace goes over it here and nowhere else, and only
+ * once: a dozen loops in as many functions would each run uncompiled at first.
  */
-export function eventsOf({ kinds, length }: TraceView, ...names: readonly KindName[]): Int32Array {
-  const wanted = new Uint8Array(256);
-  for (const name of names) wanted[Kind[name]] = 1;
-  const events = new Int32Array(countOf(kinds, wanted, length));
-  fill(kinds, wanted, events);
-  return events;
+export function eventsOf(trace: TraceView, ...names: readonly KindName[]): Int32Array {
+  const { starts, flat } = byKindOf(trace);
+  return names
+    .map((name) => flat.subarray(starts[Kind[name]], starts[Kind[name] + 1]))
+    .sort((one, other) => one.length - other.length)
+    .reduce(merged, new Int32Array(0));
+}
+
+export function byKindOf(trace: TraceView): Groups {
+  if (trace.byKind?.flat.length !== trace.length)
+    trace.byKind = grouped(new Int32Array(trace.kinds.subarray(0, trace.length)), 256);
+  return trace.byKind;
+}
+
+function merged(one: Int32Array, other: Int32Array): Int32Array {
+  const both = new Int32Array(one.length + other.length);
+  let [i, j] = [0, 0];
+  while (i < one.length && j < other.length)
+    both[i + j] = ((one[i] as number) < (other[j] as number) ? one[i++] : other[j++]) as number;
+  both.set(i < one.length ? one.subarray(i) : other.subarray(j), i + j);
+  return both;
+}
+
+/** Events sorted by some number, in one flat list: those with number `k` from `starts[k]` on, in the order of the trace. */
+export interface Groups {
+  readonly starts: Uint32Array;
+  readonly flat: Int32Array;
+}
+
+/** The positions of `keys`, by key. Keys are below `count`; negative ones are left out. */
+function grouped(keys: Int32Array, count: number): Groups {
+  const starts = new Uint32Array(count + 1);
+  for (let i = 0; i < keys.length; i++) {
+    const key = keys[i] as number;
+    if (key >= 0) starts[key] = (starts[key] as number) + 1;
+  }
+  for (let key = 0; key < count; key++)
+    starts[key + 1] = (starts[key + 1] as number) + (starts[key] as number);
+  const flat = new Int32Array(starts[count] as number);
+  // From the back, so that each group's end becomes its start.
+  for (let i = keys.length - 1; i >= 0; i--) {
+    const key = keys[i] as number;
+    if (key >= 0) flat[(starts[key] = (starts[key] as number) - 1)] = i;
+  }
+  return { starts, flat };
 }
 
 /** Events by the lane that they are on, each lane's in their order. */
 export function byLane({ lanes }: TraceView, events: Int32Array): ReadonlyMap<number, Int32Array> {
-  const counts = new Uint32Array(1 << 16);
-  for (let i = 0; i < events.length; i++) {
-    const lane = lanes[events[i] as number] as number;
-    counts[lane] = (counts[lane] as number) + 1;
-  }
+  const keys = events.map((event) => lanes[event] as number);
+  const { starts, flat } = grouped(keys, 1 << 16);
+  const sorted = flat.map((at) => events[at] as number);
   const found = new Map<number, Int32Array>();
-  counts.forEach((count, lane) => {
-    if (count > 0) found.set(lane, new Int32Array(count));
-  });
-  for (const [lane, own] of found)
-    for (let i = 0, at = 0; at < own.length; i++)
-      if (lanes[events[i] as number] === lane) own[at++] = events[i] as number;
+  for (let at = 0; at < sorted.length;) {
+    const lane = lanes[sorted[at] as number] as number;
+    found.set(lane, sorted.slice(at, (at = starts[lane + 1] as number)));
+  }
   return found;
-}
-
-function countOf(kinds: Uint8Array, wanted: Uint8Array, length: number): number {
-  let count = 0;
-  for (let event = 0; event < length; event++) count += wanted[kinds[event] as number] as number;
-  return count;
-}
-
-function fill(kinds: Uint8Array, wanted: Uint8Array, events: Int32Array): void {
-  for (let event = 0, at = 0; at < events.length; event++)
-    if (wanted[kinds[event] as number] === 1) events[at++] = event;
 }
 
 /** Events of one sort in time order: counted and found per stretch of time by binary search, exactly, at any zoom. */
@@ -195,7 +232,9 @@ export function addCounts(index: TimeIndex, startNs: number, endNs: number, coun
   const widthNs = (endNs - startNs) / columns;
   let at = lowerBound(timesNs, startNs);
   for (let column = 0; column < columns && at < timesNs.length; column++) {
-    const next = gallop(timesNs, startNs + (column + 1) * widthNs, at);
+    const columnEndNs = startNs + (column + 1) * widthNs;
+    if ((timesNs[at] as number) >= columnEndNs) continue;
+    const next = gallop(timesNs, columnEndNs, at);
     counts[column] = (counts[column] as number) + (next - at);
     at = next;
   }
@@ -241,35 +280,15 @@ export class TimeIndexBuilder {
   }
 }
 
-/** The events that each event caused, in one flat list: those of event `i` from `starts[i]` on. */
-export interface EffectColumns {
-  readonly starts: Uint32Array;
-  readonly flat: Int32Array;
-}
-
-export function effectColumns({ causes, length }: TraceView): EffectColumns {
-  const starts = new Uint32Array(length + 1);
-  for (let i = 0; i < length; i++) {
-    const cause = causes[i] as number;
-    if (cause >= 0) starts[cause + 1] = (starts[cause + 1] as number) + 1;
-  }
-  for (let i = 0; i < length; i++) starts[i + 1] = (starts[i + 1] as number) + (starts[i] as number);
-  const flat = new Int32Array(starts[length] as number);
-  const filled = starts.slice(0, length);
-  for (let i = 0; i < length; i++) {
-    const cause = causes[i] as number;
-    if (cause < 0) continue;
-    const at = filled[cause] as number;
-    flat[at] = i;
-    filled[cause] = at + 1;
-  }
-  return { starts, flat };
+/** The events that each event caused. */
+export function effectColumns({ causes, length }: TraceView): Groups {
+  return grouped(causes.subarray(0, length), length);
 }
 
 export class Effects {
-  private readonly columns: EffectColumns;
+  private readonly columns: Groups;
 
-  constructor(columns: EffectColumns) {
+  constructor(columns: Groups) {
     this.columns = columns;
   }
 

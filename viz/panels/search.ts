@@ -2,7 +2,7 @@
  * The search field, the little language that it understands, and how a run of a million events is searched while one types: by what its
  * kinds, lanes, types and texts say, each looked at once, not by the words of every event.
  */
-import { argument, arityOfKind, Kind, kindSchemas, textArguments } from '../../sim/trace/kinds.ts';
+import { argument, Kind, kindSchemas, textArguments } from '../../sim/trace/kinds.ts';
 import { button, h } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import { groupNames, typeOf } from '../model/messages.ts';
@@ -171,13 +171,8 @@ const textPositions = kindSchemas.map((kind) =>
   kind.args.flatMap((name: string, position: number) => (textArguments.has(name) ? [position] : [])),
 );
 const termPositions = kindSchemas.map((kind) => (kind.args as readonly string[]).indexOf('term'));
-const requestKinds: ReadonlySet<number> = new Set([
-  Kind.requestSend,
-  Kind.requestDeliver,
-  Kind.responseSend,
-  Kind.responseDeliver,
-  Kind.requestDrop,
-]);
+/** By kind: the position of the argument that names an operation, -1 for none. */
+const operationPositions = kindSchemas.map((kind) => (kind.args as readonly string[]).indexOf('operation'));
 const invokeText = argument('invoke', 'text');
 
 /** What one word, or one field, says of a kind, a message's type, a lane, a text. */
@@ -247,10 +242,9 @@ export class Finder {
 
   /** Texts are searched as the bytes they are, so that a place in the blob is a place in the table. */
   private textHits(word: string): Uint8Array {
-    const { textEnds, textBytes } = this.model.trace.columns;
-    const latin = new TextDecoder('latin1');
-    this.blob ??= latin.decode(textBytes).toLowerCase();
-    const sought = latin.decode(new TextEncoder().encode(word)).toLowerCase();
+    const { textEnds } = this.model.trace.columns;
+    this.blob ??= this.model.trace.textLetters.toLowerCase();
+    const sought = new TextDecoder('latin1').decode(new TextEncoder().encode(word)).toLowerCase();
     const hits = new Uint8Array(textEnds.length);
     let id = 0;
     for (let at = this.blob.indexOf(sought); at >= 0;) {
@@ -273,10 +267,10 @@ export class Finder {
     for (const [field, values] of query.fields) {
       if (values.length === 0) continue;
       if (field === 'node') {
-        const named = new Set(
-          model.info.lanes.filter(({ name }) => matchesAny(values, name.toLowerCase())).map(({ id }) => id),
-        );
-        tests.push((event) => named.has(trace.lanes[event] as number));
+        const named = new Uint8Array(65_536);
+        for (const { id, name } of model.info.lanes)
+          if (matchesAny(values, name.toLowerCase())) named[id] = 1;
+        tests.push((event) => named[trace.lanes[event] as number] === 1);
       } else if (field === 'kind') {
         const named = kindSchemas.map(({ name }) =>
           [name.toLowerCase(), ...said(plainName(name))].some((each) => matchesAny(values, each)),
@@ -303,10 +297,7 @@ export class Finder {
       } else if (field === 'event') tests.push((event) => values.includes(String(event)));
       else tests.push(this.operationTest(field, values));
     }
-    const [first, second] = tests;
-    if (first === undefined) return null;
-    if (second === undefined) return first;
-    return (event) => tests.every((test) => test(event));
+    return tests.length === 0 ? null : tests.reduce((one, other) => (event) => one(event) && other(event));
   }
 
   /** By an operation's number, or by its key: its call, its return and the messages that carry it. */
@@ -325,9 +316,8 @@ export class Finder {
       return found;
     };
     return (event) => {
-      const kind = trace.kinds[event] as number;
-      if (kind === Kind.invoke || kind === Kind.return) return accepts(trace.arg(event, 0));
-      return requestKinds.has(kind) && (arityOfKind[kind] as number) > 1 && accepts(trace.arg(event, 1));
+      const position = operationPositions[trace.kinds[event] as number] as number;
+      return position >= 0 && accepts(trace.arg(event, position));
     };
   }
 }

@@ -17,7 +17,7 @@ async function load({ bytes, part }: LoadRequest): Promise<void> {
   if (part !== 'work') post({ type: 'progress', words: 'reading' });
   const lines = looksLikeLines(raw);
   if (lines && part === 'work') return post({ type: 'columns', columns: {} });
-  // Of two workers one verifies the digest.
+  // Of two workers one verifies checksums and digest.
   const decoded = lines ? await readLines(raw) : decodeColumns(raw, part !== 'traffic');
   if (part !== 'work') post({ type: 'progress', words: 'linking events' });
   const columns = build(decoded, lines ? 'all' : part);
