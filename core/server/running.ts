@@ -229,6 +229,7 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
     this.purgedAtNs = nowNs;
     this.wal.purge(walFilesKept);
     this.snapshotter.purge(snapshotFilesKept);
+    this.snapDbs.purge(this.applier.appliedIndex);
   }
 
   /**

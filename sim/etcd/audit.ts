@@ -10,12 +10,19 @@
  */
 import { AssertionError } from '../../core/base/assert.ts';
 import { type ByteString, emptyByteString } from '../../core/base/bytes.ts';
+import { NodeIdTable } from '../../core/base/ids.ts';
+import type { Disk } from '../../core/ports.ts';
+import { emptyHardState } from '../../core/raft/entry.ts';
 import { isOfTheDisk } from '../../core/server/apply.ts';
+import { walDirectory } from '../../core/server/boot.ts';
 import type { MemberConfig } from '../../core/server/config.ts';
 import type { Member } from '../../core/server/member.ts';
 import { Alarms, memberJson, type MemberState } from '../../core/server/state.ts';
 import type { Backend } from '../../core/storage/backend/backend.ts';
 import { Buckets } from '../../core/storage/backend/bucket_names.ts';
+import { formatSegmentName } from '../../core/storage/wal/record.ts';
+import { lastRow, listSegments } from '../../core/storage/wal/recover.ts';
+import { readLog } from '../../core/storage/wal/replay.ts';
 import { type AuthState, namesOf, readAuthState, rootName } from '../../core/store/auth/records.ts';
 import { decodeLease, type Lease } from '../../core/store/lease/lease.ts';
 import { noLease, parseRevisionKey } from '../../core/store/mvcc/revision.ts';
@@ -111,6 +118,13 @@ export class Audit {
   lookAtOrder(member: number, { lessor, watches }: MemberState): void {
     const wrong = lessor.disorder() ?? watches.disorder();
     if (wrong !== null) this.tell('audited', `on ${this.nameOf(member)} ${wrong}`, [member]);
+  }
+
+  /** When the run is over. Those before a file of the log may be removed, and those behind it are not there yet: each must do alone. */
+  lookAtLog(member: number, disk: Disk): void {
+    const wrong = wrongInLog(disk);
+    if (wrong !== null)
+      this.tell('audited', `${this.nameOf(member)}'s log is not in order: ${wrong}`, [member]);
   }
 
   /** A snapshot has taken the place of entries that may have ended any of its tokens. */
@@ -231,4 +245,21 @@ function wrongIn(backend: Backend): string | null {
     if (!isOfTheDisk(error) && !(error instanceof AssertionError)) throw error;
     return error.message;
   }
+}
+
+function wrongInLog(disk: Disk): string | null {
+  if (disk.list(walDirectory).filter((name) => name.endsWith('.wal')).length < 2) return null;
+  let before = emptyHardState;
+  for (const segment of lastRow(listSegments(disk, walDirectory))) {
+    try {
+      const { hardState } = readLog(disk, walDirectory, [segment], null, new NodeIdTable()).replay;
+      if (hardState.term < before.term || hardState.commit < before.commit)
+        return `${formatSegmentName(segment)} does not tell of term ${before.term} and entry ${before.commit}`;
+      before = hardState;
+    } catch (error) {
+      if (!isOfTheDisk(error)) throw error;
+      return error.message;
+    }
+  }
+  return null;
 }

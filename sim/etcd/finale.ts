@@ -273,9 +273,12 @@ function up({ processes, members }: Cluster): Up[] {
 }
 
 function auditAll(cluster: Cluster): void {
-  for (const { member, disk, config, tokenHolders } of cluster.processes)
-    if (member !== null && disk.faultsHit === 0 && cluster.members.includes(config.id))
-      cluster.world.invariants.audit.lookAtAll(member, config, tokenHolders);
+  const { audit } = cluster.world.invariants;
+  for (const { member, disk, config, tokenHolders } of cluster.processes) {
+    if (member === null || disk.faultsHit > 0 || !cluster.members.includes(config.id)) continue;
+    audit.lookAtAll(member, config, tokenHolders);
+    audit.lookAtLog(config.id, disk);
+  }
   cluster.noteViolations();
 }
 

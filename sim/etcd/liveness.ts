@@ -19,7 +19,7 @@ import { nsPerMs } from '../../core/limits.ts';
 import { MessageType } from '../../core/raft/message.ts';
 import { snapDirectory, walDirectory } from '../../core/server/boot.ts';
 import type { MemberConfig } from '../../core/server/config.ts';
-import { parseSnapName } from '../../core/storage/snap/snapshotter.ts';
+import { parseSnapDbName, parseSnapName } from '../../core/storage/snap/snapshotter.ts';
 import { parseSegmentName } from '../../core/storage/wal/record.ts';
 import { isExpired } from '../../core/store/lease/lease.ts';
 import { argument, Kind } from '../trace/kinds.ts';
@@ -540,6 +540,15 @@ const chores: readonly Chore[] = [
       const isOld = (parseSnapName(files[0] ?? '')?.index ?? Infinity) < snapshotIndex;
       const isSpare = files.length > config.snapshotFilesKept && isOld;
       return isSpare ? `keeps the snapshot ${files[0]}, which nothing needs` : null;
+    },
+  },
+  {
+    waitsMs: (config) => config.purgeIntervalMs,
+    undone({ disk, member }) {
+      const isOld = (name: string): boolean =>
+        (parseSnapDbName(name) ?? Infinity) < (member?.appliedIndex ?? 0);
+      const old = disk.list(snapDirectory).find(isOld);
+      return old === undefined ? null : `keeps the snapshot ${old}, which nothing needs`;
     },
   },
 ];

@@ -13,7 +13,7 @@ import { noFailpoint } from '../../core/ports.ts';
 import { type ConfState, type Entry, EntryType, SharedByEntry } from '../../core/raft/entry.ts';
 import type { Configuration } from '../../core/raft/membership.ts';
 import { entryRequests, isOfTheDisk } from '../../core/server/apply.ts';
-import { bootMember } from '../../core/server/boot.ts';
+import { bootMember, walDirectory } from '../../core/server/boot.ts';
 import { type FailpointSite, failpointSites, type MemberConfig } from '../../core/server/config.ts';
 import type { Member } from '../../core/server/member.ts';
 import {
@@ -24,6 +24,7 @@ import {
 } from '../../core/server/observer.ts';
 import { type EtcdPorts, Tokens } from '../../core/server/ports.ts';
 import { ConsistentIndex } from '../../core/storage/backend/backend.ts';
+import { parseSegmentName } from '../../core/storage/wal/record.ts';
 import { Kind, type RoleName, roleNames } from '../trace/kinds.ts';
 import type { VirtualDisk } from '../world/disk/disk.ts';
 import type { CrashMode } from '../world/disk/faults.ts';
@@ -412,8 +413,7 @@ export class Observation implements MemberObserver {
 
   /** A start reads all files, so it is rehearsed at ever fewer moments of a kind: the rarer a kind, the more of it is seen. */
   private rehearse(member: Member, did: string): void {
-    const isInNewFile = this.process.syncsDone.newLogFiles > this.logFilesAtApply;
-    const kind = `${did}${isInNewFile ? ' with a new log file' : ''}`;
+    const kind = did + this.logFileWords();
     this.snapshotMoment = null;
     // A moment that can't be rehearsed does not use up those of the others.
     if (member.failed || this.process.disk.faultsHit > 0) return;
@@ -422,6 +422,16 @@ export class Observation implements MemberObserver {
     // What has just been written is only in the page cache.
     const mode = this.hasReplacedTail ? 'keep' : count % 2 === 1 ? 'drop' : 'tear';
     this.losePower(member, did, mode, this.world.random.fork(`rehearsal/${kind}/${count}`));
+  }
+
+  /** Where a file of the log ends is a kind of its own: there a start must choose the right one. */
+  private logFileWords(): string {
+    const { disk, syncsDone } = this.process;
+    const isAtSnapshot = (name: string): boolean =>
+      parseSegmentName(name)?.firstIndex === this.snapshotIndex + 1;
+    if (this.snapshotMoment !== null && disk.list(walDirectory).some(isAtSnapshot))
+      return ' where a log file ends';
+    return syncsDone.newLogFiles > this.logFilesAtApply ? ' with a new log file' : '';
   }
 
   /** It passes a failpoint. The steps of rare work are rehearsed, too: each from one place to the next, at most once in a run. */

@@ -103,6 +103,15 @@ export class SnapDbs {
   }
 
   /**
+   * Removes the backends of snapshots below an entry that is applied, pinned or not: raft had no use for them, or took a newer one before
+   * they were opened. Returns how many.
+   */
+  purge(appliedIndex: number): number {
+    for (const index of this.pins.keys()) if (index < appliedIndex) this.pins.delete(index);
+    return this.release(appliedIndex);
+  }
+
+  /**
    * At boot, before anything is received: removes what a crash left half-made, and backends of snapshots that were never
    * recorded. `index` is that of the snapshot that the member starts from, 0 for none; its backend stays. Returns how many
    * files went.

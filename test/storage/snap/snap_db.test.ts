@@ -87,6 +87,14 @@ describe('old backends', () => {
     expect(bench.names()).toEqual([formatSnapDbName(8)]);
   });
 
+  it('go when a later entry is applied, also one that was overtaken before anybody opened it', () => {
+    const bench = new SnapBench();
+    for (const index of [3, 5, 8]) received(bench, index);
+    bench.dbs.pin(3);
+    expect(bench.dbs.purge(8)).toBe(2);
+    expect(bench.names()).toEqual([formatSnapDbName(8)]);
+  });
+
   it('and half-made files go at boot', () => {
     const bench = new SnapBench().saved(snapshot(5));
     for (const index of [3, 5, 8]) received(bench, index);
