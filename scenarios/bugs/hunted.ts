@@ -142,9 +142,9 @@ export const hunted: Hunted = {
     { bug: 'new-leader-forgets-conf-change', runs: 150, found: null, wallMs: 37359 },
     {
       bug: 'ack-before-conf-change',
-      runs: 137,
-      found: { scenario: 'hasty-changes', seed: '137' },
-      wallMs: 34396,
+      runs: 248,
+      found: { scenario: 'hasty-changes', seed: '248' },
+      wallMs: 70036,
     },
     { bug: 'learner-refuses-vote', runs: 150, found: null, wallMs: 125099 },
     { bug: 'removal-commits-nothing', runs: 2, found: { scenario: 'calm-changes', seed: '2' }, wallMs: 920 },

@@ -191,6 +191,13 @@ export class Conduct {
     this.tell('appliedBeforeCampaign', sentence, [member]);
   }
 
+  /** It stands for election, and by its own configuration is a learner or no member. */
+  onCampaignOfNonVoter(member: number): void {
+    this.tell('appliedBeforeCampaign', `${this.nameOf(member)} stands for election, and is no voter`, [
+      member,
+    ]);
+  }
+
   /** A leader appends a change of the members at `index`. `before`: the last one in its log; 0: none. */
   onChange(leader: number, index: number, before: number, appliedIndex: number): void {
     this.looked.singleChanges++;

@@ -517,6 +517,11 @@ export class Observation implements MemberObserver {
       const isUnasked = mustAsk && role === 'candidate' && seen.role !== 'preCandidate';
       world.invariants.conduct.onTimeout(process.number, heardNs, isUnasked);
     }
+    if (
+      configuration !== null &&
+      ![...configuration.voters, ...configuration.outgoing].includes(process.config.id)
+    )
+      world.invariants.conduct.onCampaignOfNonVoter(process.number);
     const unapplied =
       [...this.world.invariants.conduct.changes].find(
         (index) => index > appliedIndex && index <= commitIndex,

@@ -52,6 +52,8 @@ interface Ambush {
   readonly skipMax: number;
   /** The strike comes at a random time within this. */
   readonly withinMs: number;
+  /** Whether and when it lies in wait is drawn from a stream of this name, so that it moves only the runs in which it strikes. New ones have one. */
+  readonly stream?: string;
 }
 
 const ambushes: readonly Ambush[] = [
@@ -76,6 +78,15 @@ const ambushes: readonly Ambush[] = [
   { moment: 'snapshotSaved', strike: missesMuch, percent: 20, skipMax: 5, withinMs: 1000 },
   { moment: 'fragment', strike: brokenStreams, percent: 60, skipMax: 20, withinMs: 0.2 },
   { moment: 'watchFromPast', strike: brokenStreams, percent: 30, skipMax: 20, withinMs: 5 },
+  // Few stories change their members, and often the one who is struck is the one who leaves.
+  {
+    moment: 'change',
+    strike: waitingChange,
+    percent: 80,
+    skipMax: 25,
+    withinMs: 0.2,
+    stream: 'later change',
+  },
 ];
 
 /** Failpoints are armed in so many runs of a hundred; of one member, so many of them at most. */
@@ -94,9 +105,12 @@ export class Strikes {
     this.story = story;
     this.random = story.random;
     this.begin = begin;
-    this.waiting = ambushes
-      .filter(({ percent }) => this.random.chance(percent, 100))
-      .map((ambush) => ({ ambush, skip: this.random.between(0, ambush.skipMax) }));
+    const streams = new Map(
+      ambushes.map((each) => [each, each.stream === undefined ? this.random : this.random.fork(each.stream)]),
+    );
+    this.waiting = [...streams]
+      .filter(([{ percent }, random]) => random.chance(percent, 100))
+      .map(([ambush, random]) => ({ ambush, skip: random.between(0, ambush.skipMax) }));
     if (this.random.chance(failpointsPercent, 100)) {
       const anywhere = {
         moment: 'failpoint',
