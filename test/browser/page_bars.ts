@@ -5,15 +5,15 @@ export function percentile(values: readonly number[], share: number): number {
   return sorted[Math.min(sorted.length - 1, Math.floor(share * sorted.length))] ?? 0;
 }
 
-/** From the address to the first picture, and the longest task meanwhile. */
-export async function measureLoad(
-  page: Page,
-  link: string,
-): Promise<{ loadMs: number; longestTaskMs: number }> {
-  await page.evaluate('window.longTasks.length = 0');
-  await page.evaluate(`location.hash = ${JSON.stringify(link)}`);
-  await page.waitForFunction(`performance.getEntriesByName('detcd painted').length > 0`);
+/** From the address to the first picture, and the longest task meanwhile. Nothing polls: asking in every frame would take its share of the cores. */
+export function measureLoad(page: Page, link: string): Promise<{ loadMs: number; longestTaskMs: number }> {
   return page.evaluate(`(async () => {
+    window.longTasks.length = 0;
+    await new Promise((done, fail) => {
+      new PerformanceObserver((marks) => marks.getEntriesByName('detcd painted').length > 0 && done()).observe({ type: 'mark' });
+      setTimeout(() => fail(new Error('nothing was painted')), 30_000);
+      location.hash = ${JSON.stringify(link)};
+    });
     const [load] = performance.getEntriesByName('detcd load').slice(-1);
     const [painted] = performance.getEntriesByName('detcd painted').slice(-1);
     await new Promise((done) => setTimeout(done, 500));

@@ -96,7 +96,7 @@ describe('the columns of a run', () => {
   it('are made in two halves that need nothing of each other', () => {
     const { info, trace } = syntheticRun({ events: 5000 });
     const halves = {
-      ...atOnce(workColumns(info, columnsOfTrace(trace))),
+      ...workColumns(info, columnsOfTrace(trace)),
       ...atOnce(trafficColumns(info, columnsOfTrace(trace))),
     };
     expect(halves).toEqual(columnsOf(info, columnsOfTrace(trace)));

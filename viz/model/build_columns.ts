@@ -10,10 +10,10 @@ import { clientNotes } from './notes.ts';
 import { operationColumns } from './operations.ts';
 import { rareEvents } from './rare.ts';
 import type { RunColumns } from './run_model.ts';
-import { byKindOf, ColumnTrace, effectColumns, eventsOf } from './trace.ts';
+import { byKindOf, ColumnTrace, eventsOf } from './trace.ts';
 
 /** With the check of the digest as much work as the rest, so that two workers can share it. */
-type WorkColumns = Pick<RunColumns, 'syncs' | 'effects'>;
+type WorkColumns = Pick<RunColumns, 'syncs'>;
 type TrafficColumns = Omit<RunColumns, keyof WorkColumns>;
 
 function durationOf(info: RunInfo, { timesNs }: TraceColumns): number {
@@ -24,7 +24,7 @@ function durationOf(info: RunInfo, { timesNs }: TraceColumns): number {
 export function* buildColumns(info: RunInfo, columns: TraceColumns): Generator<void, RunColumns> {
   const traffic = yield* trafficColumns(info, columns);
   yield;
-  return { ...traffic, ...(yield* workColumns(info, columns, new ColumnTrace(columns, traffic.byKind))) };
+  return { ...traffic, ...workColumns(info, columns, new ColumnTrace(columns, traffic.byKind)) };
 }
 
 /** The trace, once it is seen that all of it is on lanes that the run has: there is memory taken for each lane up to the highest. */
@@ -54,15 +54,12 @@ function highestOf(lanes: Uint16Array): number {
 /** The first argument of all that is sent. */
 const sendTo = argument('send', 'to');
 
-export function* workColumns(
+export function workColumns(
   info: RunInfo,
   columns: TraceColumns,
   trace = placed(info, columns),
-): Generator<void, WorkColumns> {
-  const durationNs = durationOf(info, columns);
-  const syncs = diskWork(trace, durationNs);
-  yield;
-  return { syncs, effects: effectColumns(trace) };
+): WorkColumns {
+  return { syncs: diskWork(trace, durationOf(info, columns)) };
 }
 
 export function* trafficColumns(info: RunInfo, columns: TraceColumns): Generator<void, TrafficColumns> {

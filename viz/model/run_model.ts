@@ -31,15 +31,11 @@ export interface RunColumns {
   readonly notes: ReadonlyMap<number, TimeIndex>;
   readonly cuts: readonly CutSpan[];
   readonly rare: ReadonlyMap<number, RareEvents>;
-  readonly effects: Groups;
   readonly byKind: Groups;
 }
 
 /** The columns with ways to read them. Never changed after it was built. */
-export interface RunModel extends Omit<
-  RunColumns,
-  'trace' | 'operations' | 'effects' | 'flagged' | 'byKind'
-> {
+export interface RunModel extends Omit<RunColumns, 'trace' | 'operations' | 'flagged' | 'byKind'> {
   readonly flags: readonly Flag[];
   readonly trace: ColumnTrace;
   readonly members: readonly Lane[];
@@ -62,6 +58,6 @@ export function modelOfColumns(columns: RunColumns): RunModel {
     members: info.lanes.filter((lane) => lane.kind === 'member'),
     clients: info.lanes.filter((lane) => lane.kind === 'client'),
     operations: new OperationTable(columns.operations, trace, info),
-    effects: new Effects(columns.effects),
+    effects: new Effects(trace),
   };
 }

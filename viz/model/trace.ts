@@ -280,20 +280,18 @@ export class TimeIndexBuilder {
   }
 }
 
-/** The events that each event caused. */
-export function effectColumns({ causes, length }: TraceView): Groups {
-  return grouped(causes.subarray(0, length), length);
-}
-
+/** The events that each event caused. Sorted when somebody first asks: no picture needs them. */
 export class Effects {
-  private readonly columns: Groups;
+  private readonly trace: TraceView;
+  private groups: Groups | undefined;
 
-  constructor(columns: Groups) {
-    this.columns = columns;
+  constructor(trace: TraceView) {
+    this.trace = trace;
   }
 
   of(event: number): Int32Array {
-    const { starts, flat } = this.columns;
+    const { causes, length } = this.trace;
+    const { starts, flat } = (this.groups ??= grouped(causes.subarray(0, length), length));
     return flat.subarray(starts[event] as number, starts[event + 1] as number);
   }
 }

@@ -29,9 +29,7 @@ function build(
   part: LoadRequest['part'],
 ): Partial<RunColumns> {
   if (part === 'all') return columnsOf(info, columns);
-  return atOnce<Partial<RunColumns>>(
-    part === 'work' ? workColumns(info, columns) : trafficColumns(info, columns),
-  );
+  return part === 'work' ? workColumns(info, columns) : atOnce(trafficColumns(info, columns));
 }
 
 /** The reader of JSON lines is fetched only for such a file. */
