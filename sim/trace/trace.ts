@@ -185,7 +185,7 @@ export class Digest {
     this.b = nextB(this.b, word);
   }
 
-  /** As `fold` of each. A browser's engine keeps only 31 bits in a field without a box, so there this is twice as fast. */
+  /** As `fold` of each. A browser's engine keeps only 31 bits in a field without a box, so there this is faster. */
   foldAll(words: Int32Array, count: number): void {
     let { a, b } = this;
     for (let i = 0; i < count; i++) {

@@ -49,6 +49,8 @@ export async function unpack(bytes: Uint8Array): Promise<Uint8Array> {
 
 class UnpackedError extends Error {}
 
+const sliceBytes = 1 << 16;
+
 /** Unpacks piece by piece, and no further than what the packed bytes are worth. */
 export async function inflated(packed: Uint8Array, format: CompressionFormat): Promise<Uint8Array> {
   const bytesMax = unpackedBytesMax(packed.length);
@@ -56,8 +58,10 @@ export async function inflated(packed: Uint8Array, format: CompressionFormat): P
   const pieces: Uint8Array[] = [];
   const { readable, writable } = new DecompressionStream(format);
   const [reader, writer] = [readable.getReader(), writable.getWriter()];
-  // What fails is told to the reader, too.
-  Promise.all([writer.write(packed as Uint8Array<ArrayBuffer>), writer.close()]).catch(() => undefined);
+  // In slices, or all would be unpacked before any of it is counted. What fails is told to the reader, too.
+  for (let at = 0; at < packed.length; at += sliceBytes)
+    writer.write(packed.slice(at, at + sliceBytes)).catch(() => undefined);
+  writer.close().catch(() => undefined);
   // oxlint-disable-next-line no-await-in-loop
   for (let read = await reader.read(); !read.done; read = await reader.read()) {
     length += read.value.length;

@@ -72,7 +72,7 @@ export class ColumnTrace implements TraceView {
     const end = textEnds[id];
     if (end === undefined) return '';
     const start = id === 0 ? 0 : (textEnds[id - 1] as number);
-    // Most are ASCII, and cutting one out takes a tenth of decoding it.
+    // Most are ASCII, and cutting one out is cheaper than decoding it.
     const text = this.textLetters.slice(start, end);
     return /\P{ASCII}/u.test(text) ? utf8.decode(textBytes.subarray(start, end)) : text;
   }
