@@ -13,7 +13,7 @@
 import { durationText } from '../../sim/faults/fault.ts';
 import { argument, dropReasons, Kind, ownMessageTypes } from '../../sim/trace/kinds.ts';
 import { later, t, translated } from './text.ts';
-import { type Effects, eventsOf, lowerBound, type TimeIndex, type TraceView } from './trace.ts';
+import { type Effects, eventsOf, grouped, lowerBound, type TimeIndex, type TraceView } from './trace.ts';
 
 /** What a message is for. One hue per group; heartbeats are thin and grey because they are most of the traffic. */
 export const groupNames = ['append', 'vote', 'snapshot', 'read', 'client', 'heartbeat'] as const;
@@ -251,49 +251,34 @@ export interface LaneTraffic {
 
 const groups = groupNames.length;
 
-/** Traffic by lane id, from one counting sort over the table. */
+/** Traffic by lane id: the events that begin and end flights, sorted by lane, direction and group. Each sort stays in the order of time. */
 export function trafficByLane(messages: MessageTable, eventTimesNs: Float64Array): readonly LaneTraffic[] {
+  const { rowOfEvent, sendEvents, endEvents, from, to, outcomes } = messages;
+  const sorts = new Int32Array(rowOfEvent.length).fill(-1);
   let lanes = 0;
   for (let row = 0; row < messages.length; row++) {
-    lanes = Math.max(lanes, (messages.from[row] as number) + 1, (messages.to[row] as number) + 1);
+    const group = messages.groups[row] as number;
+    lanes = Math.max(lanes, (from[row] as number) + 1, (to[row] as number) + 1);
+    sorts[sendEvents[row] as number] = (from[row] as number) * 2 * groups + group;
+    if (outcomes[row] === Outcome.delivered)
+      sorts[endEvents[row] as number] = ((to[row] as number) * 2 + 1) * groups + group;
   }
-  const counts = new Uint32Array(lanes * groups * 2);
-  visitEnds(messages, (bucket) => {
-    counts[bucket] = (counts[bucket] as number) + 1;
-  });
-  const indexes = Array.from(counts, (count) => ({
-    timesNs: new Float64Array(count),
-    refs: new Int32Array(count),
-  }));
-  counts.fill(0);
-  visitEnds(messages, (bucket, row, event) => {
-    const index = indexes[bucket] as (typeof indexes)[number];
-    const at = counts[bucket] as number;
-    counts[bucket] = at + 1;
-    index.timesNs[at] = eventTimesNs[event] as number;
-    index.refs[at] = row;
-  });
+  const { starts, flat: refs } = grouped(sorts, lanes * 2 * groups);
+  const timesNs = new Float64Array(refs.length);
+  for (let at = 0; at < refs.length; at++) {
+    const event = refs[at] as number;
+    timesNs[at] = eventTimesNs[event] as number;
+    refs[at] = rowOfEvent[event] as number;
+  }
+  const indexes = (side: number): TimeIndex[] =>
+    groupNames.map((_, group) => {
+      const [first, end] = starts.subarray(side * groups + group);
+      return { timesNs: timesNs.subarray(first, end), refs: refs.subarray(first, end) };
+    });
   return Array.from({ length: lanes }, (_, lane) => ({
-    sent: indexes.slice(lane * groups * 2, lane * groups * 2 + groups),
-    received: indexes.slice(lane * groups * 2 + groups, (lane + 1) * groups * 2),
+    sent: indexes(lane * 2),
+    received: indexes(lane * 2 + 1),
   }));
-}
-
-/** Visits both ends of every message in the order of the trace's events, so that each bucket is sorted by time. */
-function visitEnds(
-  messages: MessageTable,
-  visit: (bucket: number, row: number, event: number) => void,
-): void {
-  const { rowOfEvent, sendEvents, endEvents, groups: group, from, to, outcomes } = messages;
-  for (let event = 0; event < rowOfEvent.length; event++) {
-    const row = rowOfEvent[event] as number;
-    if (row < 0) continue;
-    if (sendEvents[row] === event) {
-      visit((from[row] as number) * groups * 2 + (group[row] as number), row, event);
-    } else if (endEvents[row] === event && outcomes[row] === Outcome.delivered) {
-      visit((to[row] as number) * groups * 2 + groups + (group[row] as number), row, event);
-    }
-  }
 }
 
 /** What travels on one directed link at a moment. */

@@ -150,7 +150,7 @@ export interface Groups {
 }
 
 /** The positions of `keys`, by key. Keys are below `count`; negative ones are left out. */
-function grouped(keys: Int32Array, count: number): Groups {
+export function grouped(keys: Int32Array, count: number): Groups {
   const starts = new Uint32Array(count + 1);
   for (let i = 0; i < keys.length; i++) {
     const key = keys[i] as number;
