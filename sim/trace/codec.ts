@@ -136,7 +136,7 @@ export function decodeRunFile(bytes: Uint8Array): RunFile {
   return { info, trace };
 }
 
-/** The same as arrays. `verify`: whether checksums and digest are looked at; not by the second of two who read one file. Throws TraceFormatError. */
+/** The same as arrays. `verify`: whether checksums and digest are looked at. Throws TraceFormatError. */
 export function decodeColumns(
   bytes: Uint8Array,
   verify = true,
@@ -428,39 +428,20 @@ function eachText({ textEnds, textBytes }: TraceColumns, visit: (bytes: Uint8Arr
 
 /** As `Trace.digestText` of the trace that consists of these columns, without making it. */
 function digestOf(columns: TraceColumns): string {
+  const { kinds, lanes, timesNs, causes, argumentStarts, argumentsFlat } = columns;
   const rows = new Digest();
-  const words = new Int32Array(rowsAtOnce * (4 + 2 * Math.max(...arityOfKind)));
-  for (let first = 0; first < columns.kinds.length; first += rowsAtOnce)
-    rows.foldAll(words, wordsOf(columns, first, words));
+  for (let i = 0; i < kinds.length; i++) {
+    const kind = kinds[i] as number;
+    rows.fold(kind | ((lanes[i] as number) << 8));
+    rows.foldInteger(timesNs[i] as number);
+    rows.fold(causes[i] as number);
+    const start = argumentStarts[i] as number;
+    const end = start + (arityOfKind[kind] as number);
+    for (let at = start; at < end; at++) rows.foldInteger(argumentsFlat[at] as number);
+  }
   const texts = new Digest();
   eachText(columns, (bytes) => foldText(texts, bytes));
   return digestOfParts(rows, texts);
-}
-
-const rowsAtOnce = 256;
-
-/** What a trace folds for the rows from `first` on; returns how many words that is. */
-function wordsOf(columns: TraceColumns, first: number, words: Int32Array): number {
-  const { kinds, lanes, timesNs, causes, argumentStarts, argumentsFlat } = columns;
-  let count = 0;
-  for (let i = first, last = Math.min(kinds.length, first + rowsAtOnce); i < last; i++) {
-    const kind = kinds[i] as number;
-    words[count++] = kind | ((lanes[i] as number) << 8);
-    count = putInteger(words, count, timesNs[i] as number);
-    words[count++] = causes[i] as number;
-    const start = argumentStarts[i] as number;
-    const end = start + (arityOfKind[kind] as number);
-    for (let at = start; at < end; at++) count = putInteger(words, count, argumentsFlat[at] as number);
-  }
-  return count;
-}
-
-/** The one or two words of `Digest.foldInteger`. */
-function putInteger(words: Int32Array, at: number, value: number): number {
-  words[at] = value;
-  if (words[at] === value) return at + 1;
-  words[at + 1] = Math.floor(value / 0x100000000);
-  return at + 2;
 }
 
 function foldText(into: Digest, bytes: Uint8Array): void {

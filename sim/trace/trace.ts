@@ -185,16 +185,6 @@ export class Digest {
     this.b = nextB(this.b, word);
   }
 
-  /** As `fold` of each. A browser's engine keeps only 31 bits in a field without a box, so there this is faster. */
-  foldAll(words: Int32Array, count: number): void {
-    let { a, b } = this;
-    for (let i = 0; i < count; i++) {
-      a = nextA(a, words[i] as number);
-      b = nextB(b, words[i] as number);
-    }
-    this.restore(a, b);
-  }
-
   /** Folds an integer within 2^53 either way. */
   foldInteger(value: number): void {
     this.fold(value | 0);

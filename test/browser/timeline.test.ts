@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import type { Page } from 'playwright-core';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { encodeRunFile } from '../../sim/trace/codec.ts';
 import { syntheticRun } from '../viz/synthetic_trace.ts';
 import { drawn, laneColors, lanePixels, longTasks, type TestBrowser } from './browser.ts';
@@ -83,33 +83,35 @@ describePage('the timeline page', (stage) => {
     await page.close();
   });
 
-  it.each([
-    [2, 1],
-    [8, 2],
-  ])(
-    'reads a long file on %i cores with %i workers, and says where a damaged one is',
-    async (cores, workers) => {
-      const { page } = await stage.browser.open(stage.home);
-      await page.evaluate(`{
-      Object.defineProperty(navigator, 'hardwareConcurrency', { value: ${cores} });
-      const { postMessage } = Worker.prototype;
-      window.parts = [];
-      Worker.prototype.postMessage = function (message, ...rest) {
-        if (message.part) parts.push(message.part);
-        postMessage.call(this, message, ...rest);
-      };
-    }`);
-      const bytes = encodeRunFile(syntheticRun({ events: 60_000 }));
-      // The first event's kind becomes one that there is not.
-      const damaged = bytes.with(24 + new DataView(bytes.buffer).getUint32(12, true), 255);
-      await page.setInputFiles('input[type=file]', stage.files.write('damaged.detcd', damaged));
-      expect(await page.locator('.error').textContent()).toContain('damaged in section "kinds"');
-      await page.setInputFiles('input[type=file]', stage.files.write('whole.detcd', bytes));
-      await page.waitForFunction(`document.querySelector('.facts')?.textContent.includes('60,0')`);
-      expect(await page.evaluate('parts.length')).toBe(2 * workers);
-      await page.close();
-    },
-  );
+  it('shows a long file before it is verified, and takes it back if it is not what it says', async () => {
+    const { page, errors } = await stage.browser.open(stage.home);
+    const run = syntheticRun({ events: 250_000 });
+    const bytes = encodeRunFile(run);
+    const choose = (name: string, file: Uint8Array): Promise<void> =>
+      page.setInputFiles('input[aria-label="Trace file"]', stage.files.write(name, file));
+    // The first event's kind becomes one that there is not.
+    await choose('damaged.detcd', bytes.with(24 + new DataView(bytes.buffer).getUint32(12, true), 255));
+    expect(await page.locator('.error').textContent()).toContain('damaged in section "kinds"');
+    const forged = encodeRunFile({ ...run, info: { ...run.info, digest: '0123456789abcdef' } });
+    await choose('forged.detcd', forged);
+    await page.waitForSelector('.run');
+    expect(await page.locator('.error').textContent()).toContain('expected digest 0123456789abcdef');
+    // What is found of a file that one has left is nobody's concern.
+    await choose('forged.detcd', forged);
+    await page.waitForSelector('.run');
+    await choose('whole.detcd', bytes);
+    await page.waitForFunction(
+      `document.querySelector('.facts')?.textContent.includes('${run.info.digest}')`,
+    );
+    await page.waitForSelector('.why');
+    await vi.waitFor(
+      () => expect(page.workers().filter((one) => one.url().includes('load_'))).toEqual([]),
+      20_000,
+    );
+    expect(await page.locator('.run').count()).toBe(1);
+    expect(errors).toEqual([]);
+    await page.close();
+  });
 
   it('says what is wrong with a damaged, a foreign and a missing file, and shows a good one afterwards', async () => {
     const { page } = await stage.browser.open(stage.home);

@@ -1,18 +1,10 @@
 import * as fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { decodeColumns, decodeRunFile, encodeRunFile, type TraceColumns } from '../../sim/trace/codec.ts';
 import { arityOfKind } from '../../sim/trace/kinds.ts';
+import { unpackedBytesMax } from '../../sim/trace/outside.ts';
 import { TraceFormatError } from '../../sim/trace/run_info.ts';
-import {
-  atOnce,
-  buffersOf,
-  columnsOf,
-  columnsOfTrace,
-  modelOf,
-  modelOfColumns,
-  trafficColumns,
-  workColumns,
-} from './page_model.ts';
+import { buffersOf, columnsOf, columnsOfTrace, inflated, modelOf, modelOfColumns } from './page_model.ts';
 import { headOf, TraceStory } from './story.ts';
 import { syntheticRun } from './synthetic_trace.ts';
 
@@ -93,15 +85,6 @@ describe('reading a trace by columns', () => {
 });
 
 describe('the columns of a run', () => {
-  it('are made in two halves that need nothing of each other', () => {
-    const { info, trace } = syntheticRun({ events: 5000 });
-    const halves = {
-      ...workColumns(info, columnsOfTrace(trace)),
-      ...atOnce(trafficColumns(info, columnsOfTrace(trace))),
-    };
-    expect(halves).toEqual(columnsOf(info, columnsOfTrace(trace)));
-  });
-
   it('come through a message as they were, every buffer handed over', () => {
     const { info, trace } = syntheticRun({ events: 5000 });
     const columns = columnsOf(info, columnsOfTrace(trace));
@@ -112,4 +95,23 @@ describe('the columns of a run', () => {
     expect(transfer.every((buffer) => buffer.byteLength === 0)).toBe(true);
     expect(modelOfColumns(received).operations.length).toBeGreaterThan(10);
   });
+});
+
+it('stops unpacking soon after the bound, though a browser unpacks all that it is handed at once', async () => {
+  const piece = new Uint8Array(1 << 20);
+  let unpackedBytes = 0;
+  class Bomb extends TransformStream<Uint8Array, Uint8Array> {
+    constructor() {
+      super({
+        transform(packed, out) {
+          for (let at = 0; at < packed.length; at += 1024, unpackedBytes += piece.length) out.enqueue(piece);
+        },
+      });
+    }
+  }
+  vi.stubGlobal('DecompressionStream', Bomb);
+  onTestFinished(() => void vi.unstubAllGlobals());
+  const packed = new Uint8Array(1 << 23);
+  await expect(inflated(packed, 'gzip')).rejects.toThrow('bytes behind the packing, found more');
+  expect(unpackedBytes).toBeLessThan(2 * unpackedBytesMax(packed.length));
 });

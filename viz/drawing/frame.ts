@@ -64,6 +64,9 @@ export interface TimeWindow {
   readonly endNs: number;
 }
 
+/** A run of so many events comes onto the page piece by piece, so that the page answers meanwhile. */
+export const manyEvents = 200_000;
+
 /** The shortest stretch one can zoom to. */
 export const windowNsMin = 20_000;
 

@@ -11,7 +11,7 @@ import type { Operation } from '../model/operations.ts';
 import { plainName, t, tickText, translated } from '../model/text.ts';
 import { turn } from '../model/load_protocol.ts';
 import { h, svg } from './dom.ts';
-import { densityAbove, detailFor, type Frame, tracesAbove, xOf } from './frame.ts';
+import { densityAbove, detailFor, type Frame, manyEvents, tracesAbove, xOf } from './frame.ts';
 import { drawFrame, drawInSteps } from './layers.ts';
 import { arrowLine } from './messages.ts';
 import type { Pen } from './pen.ts';
@@ -20,9 +20,8 @@ import type { Session } from './session.ts';
 import { palettes, type Theme } from './theme.ts';
 
 const axisHeight = 30;
-/** A run of so many events is first drawn in pieces, of at most this many milliseconds, so that the page answers meanwhile. */
-const manyEvents = 200_000;
-const pieceMs = 20;
+/** Of a run of `manyEvents` the first picture is drawn in pieces of about this many milliseconds. */
+const pieceMs = 8;
 
 /** The lanes over time: a canvas for what is many, SVG for the axis and what is selected, labels in the gutter. */
 export class Timeline {

@@ -12,21 +12,6 @@ import { rareEvents } from './rare.ts';
 import type { RunColumns } from './run_model.ts';
 import { byKindOf, ColumnTrace, eventsOf } from './trace.ts';
 
-/** With the check of the digest as much work as the rest, so that two workers can share it. */
-type WorkColumns = Pick<RunColumns, 'syncs'>;
-type TrafficColumns = Omit<RunColumns, keyof WorkColumns>;
-
-function durationOf(info: RunInfo, { timesNs }: TraceColumns): number {
-  return Math.max(1, timesNs.at(-1) ?? 0, info.summary.virtualNs);
-}
-
-/** Derives the columns in steps, so that one who has no worker can let the page paint between them. */
-export function* buildColumns(info: RunInfo, columns: TraceColumns): Generator<void, RunColumns> {
-  const traffic = yield* trafficColumns(info, columns);
-  yield;
-  return { ...traffic, ...workColumns(info, columns, new ColumnTrace(columns, traffic.byKind)) };
-}
-
 /** The trace, once it is seen that all of it is on lanes that the run has: there is memory taken for each lane up to the highest. */
 function placed({ lanes }: RunInfo, columns: TraceColumns): ColumnTrace {
   const trace = new ColumnTrace(columns);
@@ -54,17 +39,10 @@ function highestOf(lanes: Uint16Array): number {
 /** The first argument of all that is sent. */
 const sendTo = argument('send', 'to');
 
-export function workColumns(
-  info: RunInfo,
-  columns: TraceColumns,
-  trace = placed(info, columns),
-): WorkColumns {
-  return { syncs: diskWork(trace, durationOf(info, columns)) };
-}
-
-export function* trafficColumns(info: RunInfo, columns: TraceColumns): Generator<void, TrafficColumns> {
+/** Derives the columns in steps, so that one who has no worker can let the page paint between them. */
+export function* buildColumns(info: RunInfo, columns: TraceColumns): Generator<void, RunColumns> {
   const trace = placed(info, columns);
-  const durationNs = durationOf(info, columns);
+  const durationNs = Math.max(1, columns.timesNs.at(-1) ?? 0, info.summary.virtualNs);
   const messages = messageTable(trace, durationNs);
   yield;
   const traffic = trafficByLane(messages, trace.timesNs);
@@ -89,6 +67,7 @@ export function* trafficColumns(info: RunInfo, columns: TraceColumns): Generator
     messages,
     operations,
     traffic,
+    syncs: diskWork(trace, durationNs),
     flagged,
     notes: clientNotes(trace, info.lanes),
     cuts: cutSpans(info.interventions, members, durationNs),
@@ -99,10 +78,7 @@ export function* trafficColumns(info: RunInfo, columns: TraceColumns): Generator
 
 /** All steps at once: for tests and workers. */
 export function columnsOf(info: RunInfo, trace: TraceColumns): RunColumns {
-  return atOnce(buildColumns(info, trace));
-}
-
-export function atOnce<Columns>(steps: Generator<void, Columns>): Columns {
+  const steps = buildColumns(info, trace);
   for (;;) {
     const step = steps.next();
     if (step.done === true) return step.value;

@@ -4,19 +4,17 @@ import type { RunColumns } from './run_model.ts';
 
 export type Progress = (words: string) => void;
 
-/**
- * What the page asks a worker that reads trace files: everything, or one of the halves that two workers take. Lines of JSON are not shared:
- * whoever is asked for the traffic sends everything, the other nothing.
- */
+/** What the page asks a worker that reads a trace file. */
 export interface LoadRequest {
   readonly bytes: Uint8Array;
-  readonly part: 'all' | 'traffic' | 'work';
+  /** Whether the page still listens for an error when it has the columns. */
+  readonly mayVerifyLate: boolean;
 }
 
 /** What the worker answers. */
 export type LoadMessage =
   | { readonly type: 'progress'; readonly words: string }
-  | { readonly type: 'columns'; readonly columns: Partial<RunColumns> }
+  | { readonly type: 'columns'; readonly columns: RunColumns }
   /** A sentence for people. */
   | { readonly type: 'error'; readonly text: string };
 

@@ -185,7 +185,9 @@ class App {
     const number = this.loads + 1;
     this.whileLoading(name, async (progress) => {
       const read = await bytes(progress);
-      const model = await readRunFile(read, progress);
+      const model = await readRunFile(read, progress, (reason) => {
+        if (number === this.loads) void this.showStart({ name, reason });
+      });
       if (number !== this.loads) return model;
       this.workshop.adopt({ model, bytes: read }, new URL(location.href));
       this.workshop.isDropped = isDropped;

@@ -6,11 +6,14 @@ import { Kind } from '../../sim/trace/kinds.ts';
 import { knobText, momentText } from '../../sim/trace/moment_text.ts';
 import type { CheckResult, DamagedMember, RunInfo } from '../../sim/trace/run_info.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
+import { manyEvents } from '../drawing/frame.ts';
 import type { Session } from '../drawing/session.ts';
 import { countWords, later, plainName, t, translated } from '../model/text.ts';
 import { eventPanel } from './event_panel.ts';
 import { InsidePanel } from './inside_panel.ts';
 import { facts, jump, section } from './parts.ts';
+
+const beginsAfterMs = 300;
 
 /** The right-hand panel (a sheet at the bottom on small screens): the run as a whole, or the selected event. */
 export class Inspector {
@@ -37,7 +40,14 @@ export class Inspector {
       else if (change === 'cone') this.renderInPlace();
       else if (change === 'inside' && session.selected >= 0) this.inside.update(true);
     });
-    this.render();
+    // Beside a long run's first picture it would make one long task of the page's first layout.
+    if (session.model.trace.length < manyEvents) this.begin();
+    else setTimeout(() => this.begin(), beginsAfterMs);
+  }
+
+  private begin(): void {
+    const { session } = this;
+    if (!this.body.hasChildNodes()) this.render();
     if (session.model.info.verdict.violations.length === 0) return;
     // Without it the violation's own sentence remains.
     import('./why.ts').then(({ whyPanel }) => this.body.before(whyPanel(session))).catch(() => undefined);
