@@ -152,15 +152,19 @@ export function payloadBytes(entries: readonly Entry[]): number {
   return total;
 }
 
-/** How many of the entries fit into `bytesMax`, but at least one, so that a large entry can't block the log. */
-export function countWithin(entries: readonly Entry[], bytesMax: number): number {
-  if (entries.length === 0 || bytesMax === Infinity) return entries.length;
+/** Of the entries [start, end) the first that fit into `bytesMax`, but at least one, so that a large entry can't block the log. */
+export function withinBytes(
+  entries: readonly Entry[],
+  start: number,
+  end: number,
+  bytesMax: number,
+): Entry[] {
   let total = 0;
-  for (let i = 0; i < entries.length; i++) {
+  for (let i = start; i < end && bytesMax !== Infinity; i++) {
     total += entryBytes(entries[i] as Entry);
-    if (total > bytesMax && i > 0) return i;
+    if (total > bytesMax && i > start) return entries.slice(start, i);
   }
-  return entries.length;
+  return entries.slice(start, end);
 }
 
 // --- bytes as a Go string literal, the form in which etcd prints data

@@ -17,7 +17,7 @@ import { assert, fail } from '../base/assert.ts';
 import type { Log } from '../ports.ts';
 import {
   type ConfState,
-  countWithin,
+  withinBytes,
   emptyHardState,
   emptySnapshot,
   entriesBytes,
@@ -185,7 +185,7 @@ export function readEntries(
   if (low > high || high > lastIndex(log) + 1) fail(`entries [${low}, ${high}) are out of the log`);
   if (low === high) return noEntries;
   const { offset, entries: tail } = log.unstable;
-  if (low >= offset) return withinBytes(tail.slice(low - offset, high - offset), bytesMax);
+  if (low >= offset) return withinBytes(tail, low - offset, high - offset, bytesMax);
   const cut = Math.min(high, offset);
   const stable = log.storage.entries(low, cut, bytesMax);
   if (!isEntries(stable)) {
@@ -196,16 +196,10 @@ export function readEntries(
   if (bytesMax === Infinity) return [...stable, ...tail.slice(0, high - offset)];
   const left = bytesMax - entriesBytes(stable);
   if (left <= 0) return stable;
-  const rest = withinBytes(tail.slice(0, high - offset), left);
+  const rest = withinBytes(tail, 0, high - offset, left);
   // The one entry that is always granted may be too large here, where there is something else to return.
   if (rest.length === 1 && entriesBytes(rest) > left) return stable;
   return [...stable, ...rest];
-}
-
-/** The entries from the first on that fit into `bytesMax`, at least one. */
-function withinBytes(entries: readonly Entry[], bytesMax: number): readonly Entry[] {
-  const count = countWithin(entries, bytesMax);
-  return count === entries.length ? entries : entries.slice(0, count);
 }
 
 /** The index of the last entry or of the snapshot, or -1 if there is neither. */
@@ -524,7 +518,7 @@ export class MemoryStorage implements Storage {
     if (low <= offset) return compactedError;
     if (high > this.lastIndex() + 1) fail(`entries up to ${high} are out of bound ${this.lastIndex()}`);
     if (this.log.length === 1) return unavailableError;
-    return withinBytes(this.log.slice(low - offset, high - offset), bytesMax);
+    return withinBytes(this.log, low - offset, high - offset, bytesMax);
   }
 
   snapshot(): Snapshot | RaftError {
