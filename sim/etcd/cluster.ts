@@ -286,8 +286,10 @@ export class Cluster extends EventLoop implements StoryHost {
   }
 
   get members(): readonly number[] {
+    const { members } = this.world.roster;
+    const machines = this.processes.length;
     // A client may add one at an address where no machine is.
-    return this.world.roster.members.filter((member) => member <= this.processes.length);
+    return (members.at(-1) ?? 0) <= machines ? members : members.filter((member) => member <= machines);
   }
 
   get spares(): readonly number[] {

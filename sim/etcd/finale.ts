@@ -11,7 +11,13 @@ import type { Script } from '../world/script.ts';
 import type { RecordedWatch } from './call_history.ts';
 import type { Cluster } from './cluster.ts';
 import { unreadableIn } from './conduct.ts';
-import { brokenTimeoutMs, clientTimeoutMs, convergenceTimeoutMs, livenessTimeoutMs } from './limits.ts';
+import {
+  brokenTimeoutMs,
+  clientTimeoutMs,
+  convergenceTimeoutMs,
+  livenessTimeoutMs,
+  unpromisedTimeoutMs,
+} from './limits.ts';
 import { whoWaits } from './liveness.ts';
 import type { WorkloadClient } from './scenario.ts';
 
@@ -295,6 +301,8 @@ export function laggingWatchers(cluster: Cluster): string | null {
 
 /** Waits for the time of convergence, and again as long as watchers come nearer: some runs let them catch up by one revision a second. */
 function whileWatchersCatchUp(cluster: Cluster, wait: (untilNs: number) => void): void {
+  if (cluster.interventions.copies.safetyLostNs >= 0)
+    return wait(cluster.world.scheduler.nowNs + unpromisedTimeoutMs * nsPerMs);
   for (let before = Infinity; ;) {
     wait(cluster.world.scheduler.nowNs + convergenceTimeoutMs * nsPerMs);
     let behind = 0;

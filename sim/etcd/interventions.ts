@@ -11,7 +11,7 @@ import type { ClusterRequest, Forgery, Harm } from '../faults/fault.ts';
 import { AnyInterventions } from '../run/interventions.ts';
 import { Kind } from '../trace/kinds.ts';
 import type { DamagedMember, DiskDamage } from '../trace/run_info.ts';
-import { Atlas, type AtlasMode, type DamageKind, faultSettings } from '../world/disk/faults.ts';
+import { Atlas, type AtlasMode, type DamageKind, isFaultless } from '../world/disk/faults.ts';
 import type { ClientActor } from './client_actor.ts';
 import type { InvariantViolation } from './invariants.ts';
 import { type MemberProcess, worldToken } from './process.ts';
@@ -247,7 +247,7 @@ class Copies {
     const episode = this.episodes.get(member);
     if (episode === undefined) return;
     const { disk, incarnation } = this.process(member);
-    const off = Object.keys(faultSettings(disk.faults)).length === 0 && !disk.stalled && this.isHome(member);
+    const off = isFaultless(disk.faults) && !disk.stalled && this.isHome(member);
     const commitIndex = Math.max(...this.processes.map((process) => process.member?.commitIndex ?? 0));
     episode.end = off ? { incarnation, commitIndex } : null;
   }

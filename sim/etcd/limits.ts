@@ -15,6 +15,8 @@ export const clientTimeoutMs = 1500;
 export const livenessTimeoutMs = 20_000;
 /** Then every member must have applied the same entries within this time. */
 export const convergenceTimeoutMs = 10_000;
+/** Where disks have lied too much, nobody promises that. A follower that has forgotten entries then refuses its leader's as fast as they come, for ever. */
+export const unpromisedTimeoutMs = 1000;
 
 /** After an invariant broke, the load goes on this long, so that clients can see what it means for them. */
 export const violationGraceMs = 3000;

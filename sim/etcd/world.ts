@@ -112,6 +112,8 @@ export const Ev = {
 class Roster {
   voters: readonly number[];
   learners: readonly number[] = [];
+  /** Both, ascending. */
+  members: readonly number[];
   /** Told of the voters after each change. */
   onChange: (voters: readonly number[]) => void = () => undefined;
   private readonly first: number;
@@ -120,6 +122,7 @@ class Roster {
   constructor(voters: readonly number[]) {
     this.first = voters.length;
     this.voters = voters;
+    this.members = voters;
   }
 
   /** A member knows these members after the entry at `index`. */
@@ -131,12 +134,8 @@ class Roster {
       members.filter(({ isLearner }) => isLearner === learners).map(({ id }) => id);
     this.learners = among(true);
     this.voters = among(false);
+    this.members = members.map(({ id }) => id).sort((a, b) => a - b);
     this.onChange(this.voters);
-  }
-
-  /** Ascending. */
-  get members(): readonly number[] {
-    return [...this.voters, ...this.learners].sort((a, b) => a - b);
   }
 }
 

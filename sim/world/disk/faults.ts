@@ -78,6 +78,9 @@ export function noDiskFaults(): DiskFaults {
   };
 }
 
+const goodDisk = noDiskFaults();
+const faultNames = Object.keys(goodDisk) as (keyof DiskFaults)[];
+
 /** Switches of a disk that are not as they are on a good one. */
 export type DiskFaultSettings = Readonly<Partial<DiskFaults>>;
 
@@ -91,10 +94,12 @@ export type CrashMode = 'keep' | 'drop' | 'tear' | 'random';
 
 /** Only what differs from a good disk, in the order in which `DiskFaults` names it. */
 export function faultSettings(faults: DiskFaultSettings): DiskFaultSettings {
-  const good = noDiskFaults();
-  const names = Object.keys(good) as (keyof DiskFaults)[];
-  const set = names.filter((name) => faults[name] !== undefined && faults[name] !== good[name]);
+  const set = faultNames.filter((name) => faults[name] !== undefined && faults[name] !== goodDisk[name]);
   return Object.fromEntries(set.map((name) => [name, faults[name]]));
+}
+
+export function isFaultless(faults: DiskFaults): boolean {
+  return faultNames.every((name) => faults[name] === goodDisk[name]);
 }
 
 /** The ways a disk can fail, as a nemesis names them. */
