@@ -89,9 +89,9 @@ export const hunted: Hunted = {
     { bug: 'txn-half-checked', runs: 1, found: { scenario: 'auth-trespass', seed: '1' }, wallMs: 2034 },
     {
       bug: 'commit-earlier-term',
-      runs: 108,
-      found: { scenario: 'one-entry-at-a-time', seed: '108' },
-      wallMs: 31636,
+      runs: 183,
+      found: { scenario: 'one-entry-at-a-time', seed: '183' },
+      wallMs: 54808,
     },
     { bug: 'respond-before-fsync', runs: 1, found: { scenario: 'crash-storm', seed: '1' }, wallMs: 764 },
     { bug: 'self-counted-at-append', runs: 1, found: { scenario: 'all-alone', seed: '1' }, wallMs: 1363 },

@@ -88,6 +88,11 @@ const reasons = new Map<ErrorResponse, Reason>([
   [errors.timeoutLeaderFailure, isLate],
   [errors.timeoutConnectionLost, isLate],
   [errors.duplicateKey, (_, request) => request.kind === 'txn' && writesTwice([request])],
+  // Of a promotion it may be another member's answer.
+  [
+    errors.memberNotEnoughStarted,
+    (at, request) => request.kind === 'member_promote' || costsQuorum(at, request),
+  ],
   [errors.tooManyLearners, ({ state }) => state.membership.list().some(({ isLearner }) => isLearner)],
   [
     errors.memberNotFound,
@@ -107,10 +112,26 @@ export function dueRefusal(at: Answering, request: ClientRequest): ErrorResponse
   const { alarms, auth } = at.state;
   // A request may wait for its token, and an alarm is looked at when it is committed.
   if (!auth.enabled && !alarms.has('NOSPACE') && holds(errors.noSpace)) return errors.noSpace;
+  if (!auth.enabled && at.config.strictReconfiguration && costsQuorum(at, request))
+    return errors.memberNotEnoughStarted;
   return alwaysDue.find(holds) ?? null;
 }
 
 const alwaysDue = [errors.notCapable, errors.notSupportedForLearner, errors.duplicateKey];
+
+/** Whether after this change the voters that have ever run would be no quorum. A cluster of one may grow. */
+function costsQuorum({ state }: Answering, request: ClientRequest): boolean {
+  if (request.kind !== 'member_add' && request.kind !== 'member_remove') return false;
+  const voters = state.membership.list().filter(({ isLearner }) => !isLearner);
+  const started = voters.filter(({ name }) => name !== '');
+  if (request.kind === 'member_add') {
+    const isAlone = voters.length === 1 && started.length === 1;
+    return request.member_add.isLearner !== true && !isAlone && 2 * started.length <= voters.length + 1;
+  }
+  const leaving = memberOf(state, request.member_remove.ID);
+  const staying = started.filter((each) => each !== leaving);
+  return leaving?.isLearner === false && 2 * staying.length <= voters.length - 1;
+}
 
 function memberOf({ membership, ids }: MemberState, ID: bigint): ClusterMember | undefined {
   return membership.list().find(({ id }) => ids.foreign(id) === ID);

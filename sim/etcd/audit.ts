@@ -8,6 +8,7 @@
  * So both are read and compared, and with what others held at the same entry: every second, at each start and after each snapshot. What takes
  * reading all keys or pages is looked at once, when the run is over.
  */
+import type { Permission } from '../../core/api/auth.ts';
 import { AssertionError } from '../../core/base/assert.ts';
 import { type ByteString, emptyByteString } from '../../core/base/bytes.ts';
 import { NodeIdTable } from '../../core/base/ids.ts';
@@ -23,10 +24,13 @@ import { Buckets } from '../../core/storage/backend/bucket_names.ts';
 import { formatSegmentName } from '../../core/storage/wal/record.ts';
 import { lastRow, listSegments } from '../../core/storage/wal/recover.ts';
 import { readLog } from '../../core/storage/wal/replay.ts';
+import { isValidPermission } from '../../core/store/auth/permissions.ts';
 import { type AuthState, namesOf, readAuthState, rootName } from '../../core/store/auth/records.ts';
+import type { AuthStore } from '../../core/store/auth/store.ts';
 import { decodeLease, type Lease } from '../../core/store/lease/lease.ts';
 import { noLease, parseRevisionKey } from '../../core/store/mvcc/revision.ts';
 import type { MvccStore } from '../../core/store/mvcc/store.ts';
+import { inRange } from '../checkers/history/etcd_history.ts';
 import type { Guarantee } from '../checkers/linearizability/report.ts';
 import type { KnownMember } from './quorums.ts';
 
@@ -72,7 +76,7 @@ export class Audit {
     const { index } = state.consistentIndex.position;
     const held = inventoryOf(state.lessor.list(), state.auth.records, state.alarms, config);
     this.onInventory(config.id, index, held, storedIn(state.backend, config));
-    const loose = looseEnd(state.auth.records, tokens);
+    const loose = looseEnd(state.auth.records, tokens) ?? wrongAccess(state.auth);
     if (loose !== null) this.tell('audited', `on ${this.nameOf(config.id)} ${loose}`, [config.id]);
     // Raft takes a snapshot's voters before the member has installed it.
     if (member.appliedIndex === member.commitIndex) this.lookAtMembers(member, state, config.id);
@@ -175,6 +179,35 @@ function looseEnd({ users, roles }: AuthState, tokens: readonly TokenHolder[]): 
   return stale === undefined ? null : `a token of ${stale.username} has outlived his password`;
 }
 
+/** So many keys are tried of those at which permissions begin or end. */
+const triedKeysMax = 16;
+
+/** A member keeps what it has worked out about a user. Here it is worked out anew, permission by permission. */
+function wrongAccess(auth: AuthStore): string | null {
+  const { enabled, revision, users, roles } = auth.records;
+  if (!enabled) return null;
+  const grantedTo = (names: readonly ByteString[]): Permission[] =>
+    names.flatMap((name) => roles.get(name)?.keyPermission ?? []).filter(isValidPermission);
+  const ends = grantedTo(namesOf(roles)).flatMap(({ key, range_end }) => [key, range_end ?? key]);
+  const keys = [...new Set(ends)].slice(0, triedKeysMax);
+  for (const username of namesOf(users)) {
+    const held = users.get(username)?.roles ?? [];
+    if (held.includes(rootName)) continue;
+    const [info, granted] = [{ username, revision }, grantedTo(held)];
+    for (const key of keys) {
+      const types = granted.filter((each) => inRange(key, each.key, each.range_end));
+      const mayRead = types.some(({ permType }) => permType === 'READ' || permType === 'READWRITE');
+      const mayWrite = types.some(({ permType }) => permType === 'WRITE' || permType === 'READWRITE');
+      if (
+        mayRead !== (auth.checkRange(info, key) === null) ||
+        mayWrite !== (auth.checkPut(info, key) === null)
+      )
+        return `what ${username} may do to the key ${key} is not what his roles say`;
+    }
+  }
+  return null;
+}
+
 type StoredLease = Pick<Lease, 'id' | 'ttl' | 'remainingTtl'>;
 
 function inventoryOf(
@@ -238,6 +271,7 @@ function changesIn(backend: Backend): Inventory {
 /** A reader that never ends keeps all later pages from being used again. */
 function wrongIn(backend: Backend): string | null {
   if (backend.openReaders > 0) return 'a read of it has never ended';
+  if (backend.waitingCommits > 1) return 'pages that nobody reads are not used again';
   try {
     backend.audit();
     return null;

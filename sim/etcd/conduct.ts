@@ -24,7 +24,7 @@ export const conductGuarantees = {
   appliedBeforeCampaign: {
     name: 'candidates know the voters',
     guarantee:
-      'Nobody stands for election before it has applied every change of the members that it knows to be committed (etcd: pending configuration changes).',
+      'Only voters stand for election, and not before they have applied every change of the members that they know to be committed (etcd: pending configuration changes).',
   },
   upToDateVotes: {
     name: 'votes go to logs that are up to date',

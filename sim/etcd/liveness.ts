@@ -23,7 +23,7 @@ import { parseSnapDbName, parseSnapName } from '../../core/storage/snap/snapshot
 import { parseSegmentName } from '../../core/storage/wal/record.ts';
 import { isExpired } from '../../core/store/lease/lease.ts';
 import { argument, Kind } from '../trace/kinds.ts';
-import { defaultDiskLatency, faultSettings } from '../world/disk/faults.ts';
+import { defaultDiskLatency, isFaultless } from '../world/disk/faults.ts';
 import { defaultLinks } from '../world/network.ts';
 import type { Cluster } from './cluster.ts';
 import type { MemberProcess } from './process.ts';
@@ -289,6 +289,17 @@ const duties: readonly Duty[] = [
         ({ number, member }) =>
           `n${number} knows ${member?.commitIndex} entries to be committed, and its leader knows more`,
       ),
+  },
+  {
+    // It is said again after 7 s.
+    withinMs: 16_000,
+    owed: (trouble) =>
+      trouble.well
+        .filter(
+          ({ config, member }) =>
+            member?.state?.membership.get(config.id)?.clientUrls.length === 0 && trouble.hasQuorum,
+        )
+        .map(({ number }) => `n${number} has not told the others its name`),
   },
   // A revoke that was lost is proposed again after 3 s; a leader looks for what has run out every half second.
   { withinMs: 10_000, owed: (trouble) => (trouble.hasQuorum ? unrevoked(trouble, 0) : []) },
@@ -600,11 +611,18 @@ class Trouble {
   calmFromNs = Infinity;
   /** When a watcher of any member last lagged. */
   laggedNs = 0;
+  /** Links are as on a good network. */
+  readonly isNetworkWell: boolean;
   readonly cluster: Cluster;
   private readonly voters: readonly number[];
 
   constructor(cluster: Cluster) {
+    const { network, scheduler } = cluster.world;
     this.cluster = cluster;
+    this.isNetworkWell =
+      network.hasParameters(cluster.interventions.usualLinks) &&
+      !network.hasOwnSettings() &&
+      !network.isClogged(scheduler.nowNs);
     this.voters = cluster.world.roster.voters;
     this.leaders = cluster.processes.filter(
       ({ member, paused, clock }) => member?.role === 'leader' && !paused && clock.isTrue,
@@ -613,7 +631,7 @@ class Trouble {
     this.well = cluster.processes.filter(({ number, serves, clock, disk }) => {
       const { syncMinNs, syncMeanNs } = disk.latency;
       const isFast = syncMinNs + syncMeanNs <= slowSyncNs && !disk.stalled;
-      const isGood = isFast && Object.keys(faultSettings(disk.faults)).length === 0;
+      const isGood = isFast && isFaultless(disk.faults);
       return serves && clock.isTrue && isGood && members.includes(number);
     });
   }
@@ -641,17 +659,6 @@ class Trouble {
       return other.isUp && !other.paused && mayAnswer;
     });
     return heard.length * 2 <= config.voters.length;
-  }
-
-  /** Links are as on a good network. */
-  get isNetworkWell(): boolean {
-    const { world, interventions } = this.cluster;
-    const { network, scheduler } = world;
-    return (
-      network.hasParameters(interventions.usualLinks) &&
-      !network.hasOwnSettings() &&
-      !network.isClogged(scheduler.nowNs)
-    );
   }
 
   reach(one: number, other: number): boolean {

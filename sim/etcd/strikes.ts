@@ -52,6 +52,8 @@ interface Ambush {
   readonly skipMax: number;
   /** The strike comes at a random time within this. */
   readonly withinMs: number;
+  /** Not in smaller clusters. */
+  readonly membersMin?: number;
   /** Whether and when it lies in wait is drawn from a stream of this name, so that it moves only the runs in which it strikes. New ones have one. */
   readonly stream?: string;
 }
@@ -87,6 +89,16 @@ const ambushes: readonly Ambush[] = [
     withinMs: 0.2,
     stream: 'later change',
   },
+  {
+    moment: 'lead',
+    strike: overtaken,
+    percent: 40,
+    membersMin: 5,
+    skipMax: 1,
+    withinMs: 3000,
+    // With this number it spares the runs that the documents show.
+    stream: 'overtaken 215',
+  },
 ];
 
 /** Failpoints are armed in so many runs of a hundred; of one member, so many of them at most. */
@@ -109,7 +121,10 @@ export class Strikes {
       ambushes.map((each) => [each, each.stream === undefined ? this.random : this.random.fork(each.stream)]),
     );
     this.waiting = [...streams]
-      .filter(([{ percent }, random]) => random.chance(percent, 100))
+      .filter(
+        ([{ percent, membersMin = 1 }, random]) =>
+          story.members.length >= membersMin && random.chance(percent, 100),
+      )
       .map(([ambush, random]) => ({ ambush, skip: random.between(0, ambush.skipMax) }));
     if (this.random.chance(failpointsPercent, 100)) {
       const anywhere = {
@@ -253,6 +268,31 @@ function* twoTails(story: Story, member: number, isAlone: boolean): Script {
   story.release(story.members, story.members);
   yield* story.sleepBetween(1000, 3000);
   if (story.members.includes(next)) story.restart(next);
+}
+
+/**
+ * A follower's disk stands still while it gets entries that all have, and behind them some that only it has. The next leader replaces those before
+ * they are written. That takes a quorum without the two.
+ */
+function* overtaken(story: Story, member: number): Script {
+  const [slow] = story.some(1, story.followers());
+  if (story.leader() !== member || slow === undefined) return;
+  // Then its disk comes to rest, and both kinds come in one append and are being written; else they wait behind a write.
+  if (story.random.chance(3, 4)) story.cutOneWay([member], [slow]);
+  yield* story.sleep(20);
+  if (!story.stallDisk(slow)) return story.release([member], [slow]);
+  story.flood(member, 3);
+  yield* story.sleep(20);
+  story.cutOneWay([member], story.others(member, slow));
+  story.flood(member, 3);
+  yield* story.sleep(20);
+  story.release([member], [slow]);
+  yield* story.sleep(250);
+  story.isolate(member);
+  yield* story.untilLeader(4000, member);
+  yield* story.sleepBetween(20, 200);
+  story.releaseDisk(slow);
+  mend(story, member);
 }
 
 /** The leader hands over to somebody who hears nothing, and leads on. Meanwhile it drops all that is proposed, also by itself. */

@@ -2,7 +2,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { errors } from '../../core/api/errors.ts';
 import type { RequestOp } from '../../core/api/kv.ts';
 import type { ClientRequest } from '../../core/api/rpcs.ts';
-import { fromText } from '../../core/base/bytes.ts';
+import { type ByteString, fromText } from '../../core/base/bytes.ts';
 import { nodeId } from '../../core/base/ids.ts';
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import { Keepers } from '../../core/client/keepers.ts';
@@ -11,14 +11,17 @@ import type { Disk } from '../../core/ports.ts';
 import { MemoryStorage } from '../../core/raft/log.ts';
 import { type Message, MessageType } from '../../core/raft/message.ts';
 import { RawNode } from '../../core/raft/node.ts';
+import { Versions } from '../../core/server/maintenance.ts';
 import { Member } from '../../core/server/member.ts';
 import { RaftLoop } from '../../core/server/raft_loop.ts';
 import { ClientRequests } from '../../core/server/requests.ts';
 import { Running } from '../../core/server/running.ts';
 import { SnapshotMaker } from '../../core/server/snapshots.ts';
 import { Backend, ConsistentIndex } from '../../core/storage/backend/backend.ts';
+import { Freelist } from '../../core/storage/backend/database.ts';
 import { Snapshotter } from '../../core/storage/snap/snapshotter.ts';
 import { Wal } from '../../core/storage/wal/wal.ts';
+import { PermissionCache } from '../../core/store/auth/permissions.ts';
 import { SimpleTokens } from '../../core/store/auth/tokens.ts';
 import { Lessor } from '../../core/store/lease/lessor.ts';
 import { TimeHeap } from '../../core/store/lease/time_heap.ts';
@@ -26,7 +29,7 @@ import { RangeTree } from '../../core/store/watch/watchable_store.ts';
 import { WatchStream } from '../../core/store/watch/watch_stream.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import { BookedTokens } from '../../sim/etcd/answers.ts';
-import { type OpenRun, openRun } from '../../sim/etcd/run.ts';
+import { type OpenRun, openRun, runScenario } from '../../sim/etcd/run.ts';
 import { finale } from '../../sim/etcd/finale.ts';
 import type { Scenario } from '../../sim/etcd/scenario.ts';
 import { troubled } from './one_trouble.ts';
@@ -451,6 +454,59 @@ describe('a mistake that has done no harm yet', () => {
     expect(found(4, { workload })).toBe('');
     vi.spyOn(BookedTokens.prototype, 'invalidateUser').mockImplementation(nothing);
     expect(found(4, { workload })).toMatch(/^audited: on n1 a token of u has outlived his password/);
+  });
+
+  it('a right that outlives the role by which its user had it', () => {
+    const [root, user, role, key] = ['root', 'u', 'r', 'k'].map(fromText) as [
+      ByteString,
+      ByteString,
+      ByteString,
+      ByteString,
+    ];
+    const workload: Scenario['workload'] = function* (client) {
+      const { etcd } = client;
+      yield* client.sleep(2500);
+      for (const name of [root, user])
+        yield* etcd.call({ kind: 'user_add', user_add: { name, password: root } });
+      yield* etcd.call({ kind: 'role_add', role_add: { name: role } });
+      const perm = { permType: 'WRITE', key } as const;
+      yield* etcd.call({ kind: 'role_grant_permission', role_grant_permission: { name: role, perm } });
+      yield* etcd.call({ kind: 'user_grant_role', user_grant_role: { user, role } });
+      yield* etcd.call({ kind: 'user_grant_role', user_grant_role: { user: root, role: root } });
+      yield* etcd.call({ kind: 'auth_enable', auth_enable: {} });
+      yield* etcd.authenticate(root, root);
+      yield* client.sleep(1500);
+      yield* etcd.call({ kind: 'user_revoke_role', user_revoke_role: { name: user, role } });
+    };
+    expect(found(6, { workload })).toBe('');
+    vi.spyOn(PermissionCache.prototype, 'reset').mockImplementation(function (this: unknown, state) {
+      Object.assign(this as object, { state });
+    });
+    expect(found(6, { workload })).toMatch(
+      /^audited: on n1 what u may do to the key k is not what his roles say/,
+    );
+  });
+
+  it('pages that are never used again', () => {
+    vi.spyOn(Freelist.prototype, 'release').mockImplementation(nothing);
+    const { violations } = runScenario({ scenario: { ...calm, members: 1, durationMs: 4000 }, seed: '1' })
+      .info.verdict;
+    expect(violations[0]?.sentence).toContain('pages that nobody reads are not used again');
+  });
+
+  it('a member that never says its name', () => {
+    vi.spyOn(Versions.prototype, 'publish').mockImplementation(nothing);
+    expect(found(17, {})).toMatch(/^duties: for 16 s n1 has not told the others its name/);
+  });
+
+  it('a removal that is taken, though it leaves no quorum of those that have run', () => {
+    const workload: Scenario['workload'] = function* (client) {
+      yield* client.sleep(2500);
+      yield* client.etcd.call({ kind: 'member_remove', member_remove: { ID: 1n } });
+    };
+    expect(found(3, { workload })).toBe('');
+    vi.spyOn(Member.prototype, 'onRequest').mockImplementation(nothing);
+    expect(found(3, { workload })).toMatch(/^neededRefusals: n1 takes a member remove .* not enough started/);
   });
 
   it('an entry that takes the lock of the backend twice, so that a commit may come between', () => {

@@ -14,3 +14,12 @@ it('faults follow what members do, from the seed, and are replayed as every othe
   expectSameAgain(scenario, struck);
   expect(runScenario({ scenario: calm, seed: struck.info.seed }).info.interventions).toEqual([]);
 });
+
+it('in some runs the end of what a follower is writing is replaced', () => {
+  const calm = troubled(function* () {}, { members: 5, durationMs: 8000, clients: 1 });
+  const isReplaced = (seed: number): boolean =>
+    runScenario({ scenario: { ...calm, strikes: true }, seed: String(seed) }).trace.strings.some((line) =>
+      line.startsWith('truncate the unstable entries'),
+    );
+  expect(Array.from({ length: 30 }, (_, at) => at + 1).some(isReplaced)).toBe(true);
+});

@@ -289,6 +289,11 @@ export class Backend {
     return this.sizeBytes - this.database.freePages * this.database.meta.pageBytes;
   }
 
+  /** Of how many commits the pages that they gave up can't be used yet: the last one's, and those that readers hold back. */
+  get waitingCommits(): number {
+    return this.database.waitingCommits;
+  }
+
   get openReaders(): number {
     return this.database.openReaders;
   }

@@ -160,6 +160,10 @@ export class Database {
     return this.state.freelist.freeCount;
   }
 
+  get waitingCommits(): number {
+    return this.state.freelist.waitingCommits;
+  }
+
   get openReaders(): number {
     return this.state.readers.size;
   }
@@ -445,6 +449,10 @@ export class Freelist {
   /** Pages that can be allocated now. */
   get freeCount(): number {
     return this.free;
+  }
+
+  get waitingCommits(): number {
+    return new Set(this.waiting.map(({ txid }) => txid)).size;
   }
 
   /** Joins it with its neighbours. */
