@@ -188,7 +188,7 @@ function wrongAccess(auth: AuthStore): string | null {
   if (!enabled) return null;
   const grantedTo = (names: readonly ByteString[]): Permission[] =>
     names.flatMap((name) => roles.get(name)?.keyPermission ?? []).filter(isValidPermission);
-  const ends = grantedTo(namesOf(roles)).flatMap(({ key, range_end }) => [key, range_end ?? key]);
+  const ends = grantedTo(namesOf(roles)).flatMap(({ key, range_end }) => [key, range_end]);
   const keys = [...new Set(ends)].slice(0, triedKeysMax);
   for (const username of namesOf(users)) {
     const held = users.get(username)?.roles ?? [];

@@ -2,7 +2,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { errors } from '../../core/api/errors.ts';
 import type { RequestOp } from '../../core/api/kv.ts';
 import type { ClientRequest } from '../../core/api/rpcs.ts';
-import { type ByteString, fromText } from '../../core/base/bytes.ts';
+import { type ByteString, emptyByteString, fromText } from '../../core/base/bytes.ts';
 import { nodeId } from '../../core/base/ids.ts';
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import { Keepers } from '../../core/client/keepers.ts';
@@ -469,7 +469,7 @@ describe('a mistake that has done no harm yet', () => {
       for (const name of [root, user])
         yield* etcd.call({ kind: 'user_add', user_add: { name, password: root } });
       yield* etcd.call({ kind: 'role_add', role_add: { name: role } });
-      const perm = { permType: 'WRITE', key } as const;
+      const perm = { permType: 'WRITE', key, range_end: emptyByteString } as const;
       yield* etcd.call({ kind: 'role_grant_permission', role_grant_permission: { name: role, perm } });
       yield* etcd.call({ kind: 'user_grant_role', user_grant_role: { user, role } });
       yield* etcd.call({ kind: 'user_grant_role', user_grant_role: { user: root, role: root } });
