@@ -92,6 +92,12 @@ describePage('the timeline page', (stage) => {
     // The first event's kind becomes one that there is not.
     await choose('damaged.detcd', bytes.with(24 + new DataView(bytes.buffer).getUint32(12, true), 255));
     expect(await page.locator('.error').textContent()).toContain('damaged in section "kinds"');
+    // Here the page is the first to object, and the checksum knows better.
+    const fault = Buffer.from(bytes).indexOf('"kind":"crash"');
+    await choose('misspelt.detcd', bytes.with(fault + '"kind":"'.length, 120));
+    await page.waitForFunction(
+      `/misspelt.*damaged in section "run info"/s.test(document.querySelector('.error')?.textContent)`,
+    );
     const forged = encodeRunFile({ ...run, info: { ...run.info, digest: '0123456789abcdef' } });
     await choose('forged.detcd', forged);
     await page.waitForSelector('.run');

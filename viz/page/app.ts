@@ -214,7 +214,8 @@ class App {
       })
       .catch((error: unknown) => {
         const reason = reasonOf(error);
-        if (number === this.loads) void this.showStart({ name, reason });
+        // It stays the newest load: its checksums may yet tell a better reason.
+        if (number === this.loads) void this.showStart({ name, reason }, number);
       });
   }
 
@@ -237,8 +238,7 @@ class App {
     this.theme.forget();
   }
 
-  private async showStart(mistake: Mistake | null): Promise<void> {
-    const number = ++this.loads;
+  private async showStart(mistake: Mistake | null, number = ++this.loads): Promise<void> {
     this.leave();
     this.workshop.leave();
     document.title = 'detcd';

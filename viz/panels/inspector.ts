@@ -40,14 +40,16 @@ export class Inspector {
       else if (change === 'cone') this.renderInPlace();
       else if (change === 'inside' && session.selected >= 0) this.inside.update(true);
     });
+    this.render();
     // Beside a long run's first picture it would make one long task of the page's first layout.
-    if (session.model.trace.length < manyEvents) this.begin();
-    else setTimeout(() => this.begin(), beginsAfterMs);
+    this.body.hidden = session.model.trace.length >= manyEvents;
+    if (this.body.hidden) setTimeout(() => this.element.isConnected && this.begin(), beginsAfterMs);
+    else this.begin();
   }
 
   private begin(): void {
     const { session } = this;
-    if (!this.body.hasChildNodes()) this.render();
+    this.body.hidden = false;
     if (session.model.info.verdict.violations.length === 0) return;
     // Without it the violation's own sentence remains.
     import('./why.ts').then(({ whyPanel }) => this.body.before(whyPanel(session))).catch(() => undefined);
