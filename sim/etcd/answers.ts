@@ -106,13 +106,14 @@ const reasons = new Map<ErrorResponse, Reason>([
   ],
 ]);
 
-/** What a member that is asked now must refuse it with, unless it has another reason; null: it may take it. */
-export function dueRefusal(at: Answering, request: ClientRequest): ErrorResponse | null {
+/** What a member that is asked now must refuse it with, unless it has another reason; null: it may take it. `isSigned`: with a client's token. */
+export function dueRefusal(at: Answering, request: ClientRequest, isSigned: boolean): ErrorResponse | null {
   const holds = (refusal: ErrorResponse): boolean => reasons.get(refusal)?.(at, request) === true;
   const { alarms, auth } = at.state;
-  // A request may wait for its token, and an alarm is looked at when it is committed.
-  if (!auth.enabled && !alarms.has('NOSPACE') && holds(errors.noSpace)) return errors.noSpace;
-  if (!auth.enabled && at.config.strictReconfiguration && costsQuorum(at, request))
+  // A request may wait for its token, also where auth is not known to be on, and an alarm is looked at when it is committed.
+  const isAtOnce = !auth.enabled && !isSigned;
+  if (isAtOnce && !alarms.has('NOSPACE') && holds(errors.noSpace)) return errors.noSpace;
+  if (isAtOnce && at.config.strictReconfiguration && costsQuorum(at, request))
     return errors.memberNotEnoughStarted;
   return alwaysDue.find(holds) ?? null;
 }

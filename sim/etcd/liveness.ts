@@ -291,14 +291,11 @@ const duties: readonly Duty[] = [
       ),
   },
   {
-    // It is said again after 7 s.
+    // It is said again only every 7 s, and each trouble may lose it.
     withinMs: 16_000,
-    owed: (trouble) =>
-      trouble.well
-        .filter(
-          ({ config, member }) =>
-            member?.state?.membership.get(config.id)?.clientUrls.length === 0 && trouble.hasQuorum,
-        )
+    owed: ({ well, calmFromNs, cluster }) =>
+      (calmFromNs <= cluster.world.scheduler.nowNs ? well : [])
+        .filter(({ config, member }) => member?.state?.membership.get(config.id)?.clientUrls.length === 0)
         .map(({ number }) => `n${number} has not told the others its name`),
   },
   // A revoke that was lost is proposed again after 3 s; a leader looks for what has run out every half second.

@@ -12,7 +12,7 @@ import { errors } from '../../core/api/errors.ts';
 import type { ClientRequest, ClientResponse } from '../../core/api/rpcs.ts';
 import type { WatchResponse } from '../../core/api/watch.ts';
 import { AssertionError } from '../../core/base/assert.ts';
-import { type ByteString, crc32c, fromText, toBytes } from '../../core/base/bytes.ts';
+import { type ByteString, crc32c, emptyByteString, fromText, toBytes } from '../../core/base/bytes.ts';
 import { type NodeId, nodeId, NodeIdTable, type RequestId, requestId } from '../../core/base/ids.ts';
 import { type BugId, type BugSwitches, isBugId } from '../../core/bugs.ts';
 import { nsPerMs } from '../../core/limits.ts';
@@ -400,9 +400,10 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       cameNs: scheduler.nowNs,
       committedIndex: invariants.committedIndex,
     });
-    const { request } = envelope;
+    const { request, token = emptyByteString } = envelope;
     const at = this.serves ? this.answering() : null;
-    const due = at === null ? null : dueRefusal(at, request);
+    const due =
+      at === null ? null : dueRefusal(at, request, token !== emptyByteString && token !== worldToken);
     this.handle(Input.request, cause, id, envelope);
     const isOpen = this.openRequests.has(id);
     if (due !== null && (isOpen || this.succeeded === id))

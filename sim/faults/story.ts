@@ -125,7 +125,8 @@ export class Story extends WithVerbs implements Nemesis {
   // --- what it sees
 
   get members(): readonly number[] {
-    return this.host.members;
+    // A copy: types do not keep a person's story from sorting it.
+    return [...this.host.members];
   }
 
   /** Members in the smallest majority. */

@@ -496,7 +496,7 @@ describe('a mistake that has done no harm yet', () => {
 
   it('a member that never says its name', () => {
     vi.spyOn(Versions.prototype, 'publish').mockImplementation(nothing);
-    expect(found(17, {})).toMatch(/^duties: for 16 s n1 has not told the others its name/);
+    expect(found(19, {})).toMatch(/^duties: for 16 s n1 has not told the others its name/);
   });
 
   it('a removal that is taken, though it leaves no quorum of those that have run', () => {
