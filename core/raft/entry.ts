@@ -159,8 +159,9 @@ export function withinBytes(
   end: number,
   bytesMax: number,
 ): Entry[] {
+  if (bytesMax === Infinity) return entries.slice(start, end);
   let total = 0;
-  for (let i = start; i < end && bytesMax !== Infinity; i++) {
+  for (let i = start; i < end; i++) {
     total += entryBytes(entries[i] as Entry);
     if (total > bytesMax && i > start) return entries.slice(start, i);
   }
