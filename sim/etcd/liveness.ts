@@ -19,6 +19,7 @@ import { nsPerMs } from '../../core/limits.ts';
 import { MessageType } from '../../core/raft/message.ts';
 import { snapDirectory, walDirectory } from '../../core/server/boot.ts';
 import type { MemberConfig } from '../../core/server/config.ts';
+import type { MemberState } from '../../core/server/state.ts';
 import { parseSnapDbName, parseSnapName } from '../../core/storage/snap/snapshotter.ts';
 import { parseSegmentName } from '../../core/storage/wal/record.ts';
 import { isExpired } from '../../core/store/lease/lease.ts';
@@ -385,6 +386,13 @@ function unnotified({ cluster: { clients, world }, calmFromNs, laggedNs }: Troub
     });
 }
 
+/** A watch that was resumed behind the newest revision lies in the future, and is told of no progress before the next write. */
+function awaitsNext({ watches, store }: MemberState): boolean {
+  for (const { startRevision } of watches.watchers())
+    if (startRevision === store.currentRevision + 1) return true;
+  return false;
+}
+
 /** The lease that a leader should revoke next, if it ran out after `fromNs`. Not while that would be dropped or refused. */
 function unrevoked({ leaders, well }: Trouble, fromNs: number): string[] {
   return leaders.flatMap((leader) => {
@@ -472,7 +480,8 @@ export class Duties {
       const state = member?.state ?? null;
       if (state === null) continue;
       invariants.audit.lookAtOrder(number, state);
-      if (state.watches.unsyncedCount + state.watches.victimCount > 0) this.laggedNs = nowNs;
+      if (state.watches.unsyncedCount + state.watches.victimCount > 0 || awaitsNext(state))
+        this.laggedNs = nowNs;
     }
     trouble.laggedNs = this.laggedNs;
     const before = this.sinceNs;
@@ -606,7 +615,7 @@ class Trouble {
   readonly well: readonly MemberProcess[];
   /** What has come since then has met no trouble. */
   calmFromNs = Infinity;
-  /** When a watcher of any member last lagged. */
+  /** When a watcher of any member last lagged, or had not begun. */
   laggedNs = 0;
   /** Links are as on a good network. */
   readonly isNetworkWell: boolean;
