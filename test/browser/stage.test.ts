@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { accessProblems } from './access.ts';
 import { axeViolations } from './axe.ts';
 import { drawn } from './browser.ts';
-import { measureZoom } from './page_bars.ts';
+import { measureStage, measureZoom } from './page_bars.ts';
 import { describePage } from './page_stage.ts';
 
 const leader = '.ring-machines [aria-label*="leader"]';
@@ -24,6 +24,16 @@ async function hardToRead(page: Page): Promise<string[]> {
     });
     return [...small, ...touching, ...covered].map((each) => each.getAttribute('aria-label') ?? each.textContent);
   })()`);
+}
+
+/** Of the thread's own time during `work`, which a busy machine does not change. */
+async function shareOf(metric: string, page: Page, work: () => Promise<unknown>): Promise<number> {
+  const session = await page.context().newCDPSession(page);
+  await session.send('Performance.enable', { timeDomain: 'threadTicks' });
+  await work();
+  const { metrics } = await session.send('Performance.getMetrics');
+  const seconds = (of: string): number => metrics.find(({ name }) => name === of)?.value ?? Number.NaN;
+  return seconds(metric) / seconds('TaskDuration');
 }
 
 describePage('the stage on a phone', (stage) => {
@@ -119,13 +129,16 @@ describePage('the stage', (stage) => {
     await page.waitForSelector('.door');
     await page.evaluate(`location.hash = 'trace=traces/zoomed.detcd'`);
     await page.waitForSelector('.facts');
-    const session = await page.context().newCDPSession(page);
-    await session.send('Performance.enable', { timeDomain: 'threadTicks' });
-    await measureZoom(page, 1e10, 60);
-    const { metrics } = await session.send('Performance.getMetrics');
-    const seconds = (of: string): number => metrics.find(({ name }) => name === of)?.value ?? Number.NaN;
-    // A share of the thread's own time, which a busy machine does not change.
-    expect(seconds('RecalcStyleDuration') / seconds('TaskDuration')).toBeLessThan(0.15);
+    expect(await shareOf('RecalcStyleDuration', page, () => measureZoom(page, 1e10, 60))).toBeLessThan(0.15);
+    await page.close();
+  });
+
+  it('does not set all its words anew in each frame', async () => {
+    stage.files.trace('played.detcd', { events: 20_000, members: 5 });
+    const link = 'trace=traces/played.detcd&stage&t=0';
+    const { page } = await stage.browser.open(`${stage.home}#${link}`);
+    await page.waitForSelector('.ring-view .ring-machines circle');
+    expect(await shareOf('LayoutDuration', page, () => measureStage(page, link, 60))).toBeLessThan(0.3);
     await page.close();
   });
 

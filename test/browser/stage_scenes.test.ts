@@ -14,6 +14,7 @@ const size = { width: 480, height: 300 };
 
 /** Letters look different wherever other fonts are installed, so they are not drawn; and nothing around the picture decides its size. */
 const noLetters = `addEventListener('DOMContentLoaded', () => document.head.append(Object.assign(document.createElement('style'), { textContent: \`
+  .ring-view { contain: none !important; }
   .ring-pictures { position: fixed; inset: 0 auto auto 0; z-index: 100; width: ${size.width}px; height: ${size.height}px; background: var(--bg); }
   figcaption { display: none; }
   svg text { visibility: hidden; }\` })));`;

@@ -466,7 +466,7 @@ export class Stage {
     on('pointermove', (now) => {
       note.textContent = t`delay: ${delayMs(now)} ms`;
       Object.assign(note.style, { left: `${now.clientX}px`, top: `${now.clientY}px` });
-      this.element.append(note);
+      document.body.append(note);
     });
     on('pointercancel', () => pulling.abort());
     on('pointerup', (now) => {
