@@ -93,6 +93,7 @@ export class MemberHost {
   private readonly parts: MemberHostParts;
   readonly config: MemberConfig;
   private readonly inputs = new InputQueue();
+  private readonly answers = new AnswerQueue();
   private readonly observer: MemberLog;
   private readonly network: NodeNetwork;
   private readonly disk: DirectoryDisk;
@@ -241,7 +242,12 @@ export class MemberHost {
     token: ByteString | undefined,
     answer: (response: ClientResponse) => void,
   ): void {
-    this.parts.passwords.prepare(request, (whenDone) => this.submit(request, token, whenDone), answer);
+    const told = toStranger(answer);
+    this.parts.passwords.prepare(
+      request,
+      (whenDone) => this.submit(request, token, whenDone),
+      (response) => this.answers.put(() => told(response)),
+    );
   }
 
   private submit(
@@ -355,6 +361,7 @@ export class MemberHost {
   /** Nobody is to wait for a member that is gone. */
   private answerAll(): void {
     for (const id of this.network.requests.keys()) this.network.respond(id, errors.stopped);
+    this.answers.flush();
     for (const id of this.network.v2Requests.keys())
       this.network.respondV2(id, { kind: 'refused', reason: errors.stopped });
     for (const id of this.network.streams.keys()) this.network.closeWatch(id, errors.stopped.message);
@@ -421,6 +428,42 @@ export class InputQueue {
     if (this.waiting.length === 0) return;
     this.isPostponed = true;
     setImmediate(() => this.drain());
+  }
+}
+
+const answersPerTurn = 4;
+
+/**
+ * Answers leave a few in each turn of the event loop. One sync ends many writes at once, and Node sends nothing before a turn is over: their
+ * clients would wait for the last of them, ask again all together, and so take turns with the member instead of working beside it.
+ * Where turns are long, more leave in each: all that have waited for a slice.
+ */
+export class AnswerQueue {
+  private readonly waiting: { readonly answer: () => void; readonly sinceMs: number }[] = [];
+  private countInTurn = 0;
+
+  /** Answers now, or after those that came before. `answer` must not throw. */
+  put(answer: () => void): void {
+    if (this.countInTurn >= answersPerTurn || this.waiting.length > 0)
+      this.waiting.push({ answer, sinceMs: performance.now() });
+    else this.give(answer);
+  }
+
+  /** All that wait, now. */
+  flush(): void {
+    for (const { answer } of this.waiting.splice(0)) answer();
+  }
+
+  private give(answer: () => void): void {
+    if (this.countInTurn++ === 0) setImmediate(() => this.nextTurn());
+    answer();
+  }
+
+  private nextTurn(): void {
+    this.countInTurn = 0;
+    const dueMs = performance.now() - sliceMs;
+    const overdue = this.waiting.findLastIndex(({ sinceMs }) => sinceMs <= dueMs) + 1;
+    for (const { answer } of this.waiting.splice(0, Math.max(answersPerTurn, overdue))) this.give(answer);
   }
 }
 

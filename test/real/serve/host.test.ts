@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { NodeIdTable } from '../../../core/base/ids.ts';
 import {
   addedMemberId,
@@ -12,7 +12,7 @@ import {
 import { mendAuthority } from '../../../core/real/faces/listener.ts';
 import { DataLock } from '../../../core/real/host/data_lock.ts';
 import { ReadOnlyDisk } from '../../../core/real/host/disk.ts';
-import { InputQueue } from '../../../core/real/host/member_host.ts';
+import { AnswerQueue, InputQueue } from '../../../core/real/host/member_host.ts';
 import { LineLog, RealClock } from '../../../core/real/host/ports.ts';
 
 let root = '';
@@ -67,6 +67,44 @@ describe('the queue of inputs', () => {
     ).toThrow('broken');
     queue.put(() => seen.push('next'));
     expect(seen).toEqual(['next']);
+  });
+});
+
+describe('the queue of answers', () => {
+  beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }));
+  afterEach(() => void vi.useRealTimers());
+
+  const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+  const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
+
+  function queueOf(count: number): { queue: AnswerQueue; given: number[] } {
+    const [queue, given] = [new AnswerQueue(), [] as number[]];
+    for (const i of upTo(count)) queue.put(() => given.push(i));
+    return { queue, given };
+  }
+
+  it('gives four at once and four in each turn, in order, and a single one at once again', async () => {
+    const { queue, given } = queueOf(10);
+    for (const count of [4, 8, 10]) {
+      expect(given).toEqual(upTo(count));
+      await turn();
+    }
+    queue.put(() => given.push(10));
+    expect(given).toEqual(upTo(11));
+  });
+
+  it('gives all that have waited long, and no later one', async () => {
+    const { queue, given } = queueOf(100);
+    vi.advanceTimersByTime(10);
+    queue.put(() => given.push(100));
+    await turn();
+    expect(given).toEqual(upTo(100));
+  });
+
+  it('gives all when the member ends', () => {
+    const { queue, given } = queueOf(100);
+    queue.flush();
+    expect(given).toEqual(upTo(100));
   });
 });
 
