@@ -81,6 +81,26 @@ describePage('the stage', (stage) => {
     await page.close();
   });
 
+  it('fits the window with all its controls, and gives way to the table', async () => {
+    const { page } = await stage.browser.open(`${stage.home}#live=on&members=5&stage`, {
+      reducedMotion: 'reduce',
+    });
+    await page.waitForSelector('.ring-view .ring-machines circle');
+    for (const [width, height] of [
+      [390, 844],
+      [844, 390],
+      [1280, 400],
+      [1280, 720],
+    ] as const) {
+      await page.setViewportSize({ width, height });
+      await drawn(page);
+      expect(await page.evaluate('document.documentElement.scrollHeight'), `${width} wide`).toBe(height);
+    }
+    await page.getByRole('button', { name: /table/i }).click();
+    await page.locator('.event-table').waitFor();
+    await page.close();
+  });
+
   it('a link that is pulled gets slower, and one that is clicked has its menu', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}#live=on&stage`, {
       reducedMotion: 'reduce',
@@ -97,6 +117,11 @@ describePage('the stage', (stage) => {
     await page.mouse.down();
     await page.mouse.move(middleX + 60, middleY);
     expect(await page.locator('.ring-pull').textContent()).toBe('delay: 120 ms');
+    await page.mouse.move((page.viewportSize()?.width ?? 0) - 2, middleY);
+    expect(
+      await page.evaluate(`document.querySelector('.ring-pull').getBoundingClientRect().right <= innerWidth`),
+    ).toBe(true);
+    await page.mouse.move(middleX + 60, middleY);
     await page.mouse.up();
     await page.getByRole('button', { name: 'Play' }).click();
     await page.waitForFunction(`document.querySelector('.ring-words').textContent.includes('120 ms')`);

@@ -85,7 +85,7 @@ const agree: Lesson = {
       waits: 'somebody to store a number',
       when: asks('put x = 1'),
       camera,
-      text: 'The circles are computers, or *machines*. They keep one number, x. The box c1 is a *client*: it uses them. It asks one machine to store, or *put*, x = 1.',
+      text: 'The circles n1 to n3 are computers, or *machines*. They keep one number, x. The box c1 is a *client*: it uses them. It asks one machine to store, or *put*, x = 1.',
       question: {
         ask: 'Which machines will have it?',
         choices: ['Only that one', 'All three', 'None of them'],
@@ -375,12 +375,12 @@ const majority: Lesson = {
         t`All five are back. Then the network breaks: ${names(run, cutOff(run))} are on one side, three machines on the other. c1 asks ${nameOf(run, asked(run, at))}, the leader: put x = 2.`,
       question: {
         ask: 'Will c1 hear “done” this time?',
-        choices: ['Yes: the leader decides', 'Yes: two machines have it', 'No'],
+        choices: ['Yes: the leader decides', 'Yes: two machines have it', 'No: two are too few'],
         right: 2,
       },
       reveal: answeredAnd(becomes('leader')),
       answer: ({ run, shown }) =>
-        t`Two of five are no majority, so x = 2 does not count, and c1 gives up. An election needs a majority, too. The other three are one: they have chosen ${nameOf(run, leaderAt(run, shown))} as their leader.`,
+        t`Two of five are no majority, so x = 2 does not count, and c1 gives up. An election needs a majority, too. The other three are a majority: they have chosen ${nameOf(run, leaderAt(run, shown))} as their leader.`,
       assert: {
         says: 'The old leader’s side has two machines, and no copy says 2. The other side has a new leader.',
         holds: ({ run, at, shown }) =>

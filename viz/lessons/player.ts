@@ -382,7 +382,7 @@ class LessonPanel {
           disabled: chosen === null,
           onclick: () => goTo(step + 1),
         },
-        last ? t`To the end` : t`Next \u2192`,
+        last ? t`To the summary` : t`Next \u2192`,
       ),
     );
   }

@@ -276,7 +276,11 @@ export class Stage {
     this.picture.addEventListener('click', ({ target }) => this.actOn(target));
     this.picture.addEventListener('pointerdown', (event) => this.pull(event));
     this.element.addEventListener('keydown', (event) => this.onKey(event));
-    session.onChange((change) => change === 'selection' && this.element.isConnected && this.follow());
+    session.onChange((change) => {
+      if (!this.element.isConnected) return;
+      if (change === 'selection') this.follow();
+      if (change === 'table' && !this.isInLesson) this.leaveForTable();
+    });
     theme.onChange(() => this.draw());
     new ResizeObserver(() => this.draw()).observe(this.picture);
   }
@@ -320,6 +324,12 @@ export class Stage {
     this.words.delete('t');
     if (linkedNs >= 0) this.restAt(linkedNs);
     else this.follow();
+  }
+
+  /** The table lies below the lanes: who asks for it here wants to see it. */
+  private leaveForTable(): void {
+    this.toggle();
+    this.session.showTable(true);
   }
 
   private async share(): Promise<void> {
@@ -465,7 +475,9 @@ export class Stage {
     pulling.signal.addEventListener('abort', () => note.remove());
     on('pointermove', (now) => {
       note.textContent = t`delay: ${delayMs(now)} ms`;
-      Object.assign(note.style, { left: `${now.clientX}px`, top: `${now.clientY}px` });
+      // The further right, the more of it is left of the pointer: it stays in the window.
+      const translate = `${(-100 * now.clientX) / innerWidth}%`;
+      Object.assign(note.style, { left: `${now.clientX}px`, top: `${now.clientY}px`, translate });
       document.body.append(note);
     });
     on('pointercancel', () => pulling.abort());

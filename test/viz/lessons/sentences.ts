@@ -36,7 +36,8 @@ const isSameStory = (w: Witness, bug: string): Condition[] => {
 
 const agree: Sentences[] = [
   {
-    'The circles are computers, or *machines*.': (w) => w.members.length === 3,
+    'The circles n1 to n3 are computers, or *machines*.': (w) =>
+      w.run.members.map(({ name }) => name).join() === 'n1,n2,n3',
     'They keep one number, x.': (w) => w.during('invoke') === 0 && w.before('invoke', / x /) === 1,
     'The box c1 is a *client*: it uses them.': (w) => w.run.clients[0]?.name === 'c1',
     'It asks one machine to store, or *put*, x = 1.': (w) => [
@@ -191,7 +192,7 @@ const majority: Sentences[] = [
       w.during('c1 return unknown'),
     ],
     'An election needs a majority, too.': general,
-    'The other three are one: they have chosen {} as their leader.': (w, next) => [
+    'The other three are a majority: they have chosen {} as their leader.': (w, next) => [
       w.leader(w.shown) === next,
       !w.cutOff().includes(next),
     ],
