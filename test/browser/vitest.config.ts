@@ -1,12 +1,12 @@
 import { fileURLToPath } from 'node:url';
-import { defineConfig } from 'vitest/config';
+import { withCompiled } from '../compiled.ts';
 import { chromiumRequired, missingBrowser } from './chromium.ts';
 
 if (missingBrowser !== null && !chromiumRequired) {
   process.stderr.write(`browser tests SKIPPED: ${missingBrowser}\n`);
 }
 
-export default defineConfig({
+export default withCompiled({
   root: fileURLToPath(new URL('../..', import.meta.url)),
   test: {
     include: ['test/browser/**/*.test.ts'],

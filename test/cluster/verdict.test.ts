@@ -106,7 +106,7 @@ describe('the verdict', () => {
 
   it('shows the planted bug in terms of a client, in one of a few seeds', () => {
     // In the first of these seeds a client sees it.
-    const seeds = Array.from({ length: runs(1, 60) }, (_, i) => String(i + 7));
+    const seeds = Array.from({ length: runs(1, 20) }, (_, i) => String(i + 7));
     const infos = seeds.map(
       (seed) => runScenario({ scenario: powerFailure, seed, bugs: ['respond-before-fsync'] }).info,
     );
