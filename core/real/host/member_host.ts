@@ -19,6 +19,7 @@ import type { Clock, DiskErrorCode, Log, Random, StreamId } from '../../ports.ts
 import { type Message, messageTypeName, type SnapMessage } from '../../raft/message.ts';
 import { ApplyError } from '../../server/apply.ts';
 import { checkRight } from '../../server/apply_auth.ts';
+import { answerBytes } from '../../server/apply_kv.ts';
 import { dbPath } from '../../server/boot.ts';
 import type { MemberConfig } from '../../server/config.ts';
 import { Member } from '../../server/member.ts';
@@ -246,7 +247,7 @@ export class MemberHost {
     this.parts.passwords.prepare(
       request,
       (whenDone) => this.submit(request, token, whenDone),
-      (response) => this.answers.put(() => told(response)),
+      (response) => this.answers.put(response, told),
     );
   }
 
@@ -432,6 +433,14 @@ export class InputQueue {
 }
 
 const answersPerTurn = 4;
+const waitingAnswerBytesMax = 4096;
+
+/** A large answer does not wait: only its face knows whether there is room for it (faces/grpc.ts). */
+function mayWait(response: ClientResponse): boolean {
+  const { kind } = response;
+  const isOfKeys = kind === 'range' || kind === 'put' || kind === 'delete_range' || kind === 'txn';
+  return isOfKeys && answerBytes(response) <= waitingAnswerBytesMax;
+}
 
 /**
  * Answers leave a few in each turn of the event loop. One sync ends many writes at once, and Node sends nothing before a turn is over: their
@@ -442,11 +451,12 @@ export class AnswerQueue {
   private readonly waiting: { readonly answer: () => void; readonly sinceMs: number }[] = [];
   private countInTurn = 0;
 
-  /** Answers now, or after those that came before. `answer` must not throw. */
-  put(answer: () => void): void {
-    if (this.countInTurn >= answersPerTurn || this.waiting.length > 0)
-      this.waiting.push({ answer, sinceMs: performance.now() });
-    else this.give(answer);
+  /** Tells it now, or after those that came before. `tell` must not throw. */
+  put(response: ClientResponse, tell: (response: ClientResponse) => void): void {
+    const answer = (): void => tell(response);
+    const hasRoom = this.countInTurn < answersPerTurn && this.waiting.length === 0;
+    if (hasRoom || !mayWait(response)) this.give(answer);
+    else this.waiting.push({ answer, sinceMs: performance.now() });
   }
 
   /** All that wait, now. */
@@ -455,7 +465,7 @@ export class AnswerQueue {
   }
 
   private give(answer: () => void): void {
-    if (this.countInTurn++ === 0) setImmediate(() => this.nextTurn());
+    if (this.countInTurn++ === 0) asMember(() => setImmediate(() => this.nextTurn()));
     answer();
   }
 

@@ -2,6 +2,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import type { ClientResponse } from '../../../core/api/rpcs.ts';
 import { NodeIdTable } from '../../../core/base/ids.ts';
 import {
   addedMemberId,
@@ -77,9 +78,15 @@ describe('the queue of answers', () => {
   const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
   const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
 
+  const rangeOf = (bytes: number): ClientResponse =>
+    ({
+      kind: 'range',
+      range: { kvs: [{ key: 'k', value: 'x'.repeat(bytes) }] },
+    }) as unknown as ClientResponse;
+
   function queueOf(count: number): { queue: AnswerQueue; given: number[] } {
     const [queue, given] = [new AnswerQueue(), [] as number[]];
-    for (const i of upTo(count)) queue.put(() => given.push(i));
+    for (const i of upTo(count)) queue.put(rangeOf(100), () => given.push(i));
     return { queue, given };
   }
 
@@ -89,16 +96,22 @@ describe('the queue of answers', () => {
       expect(given).toEqual(upTo(count));
       await turn();
     }
-    queue.put(() => given.push(10));
+    queue.put(rangeOf(100), () => given.push(10));
     expect(given).toEqual(upTo(11));
   });
 
   it('gives all that have waited long, and no later one', async () => {
     const { queue, given } = queueOf(100);
     vi.advanceTimersByTime(10);
-    queue.put(() => given.push(100));
+    queue.put(rangeOf(100), () => given.push(100));
     await turn();
     expect(given).toEqual(upTo(100));
+  });
+
+  it('keeps no large one: its face may have to refuse it', () => {
+    const { queue, given } = queueOf(10);
+    queue.put(rangeOf(5000), () => given.push(10));
+    expect(given).toEqual([...upTo(4), 10]);
   });
 
   it('gives all when the member ends', () => {
