@@ -96,6 +96,10 @@ describePage('the stage', (stage) => {
       await drawn(page);
       expect(await page.evaluate('document.documentElement.scrollHeight'), `${width} wide`).toBe(height);
     }
+    await page.setViewportSize({ width: 844, height: 390 });
+    await page.keyboard.press('/');
+    await page.keyboard.type('crash');
+    expect(await page.locator('.search-input').inputValue()).toBe('crash');
     await page.getByRole('button', { name: /table/i }).click();
     await page.locator('.event-table').waitFor();
     await page.close();

@@ -279,7 +279,7 @@ export class Stage {
     session.onChange((change) => {
       if (!this.element.isConnected) return;
       if (change === 'selection') this.follow();
-      if (change === 'table' && !this.isInLesson) this.leaveForTable();
+      if (change === 'table' && !this.isInLesson && !this.words.has('embed')) this.leaveForTable();
     });
     theme.onChange(() => this.draw());
     new ResizeObserver(() => this.draw()).observe(this.picture);
