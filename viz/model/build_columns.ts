@@ -10,7 +10,7 @@ import { clientNotes } from './notes.ts';
 import { operationColumns } from './operations.ts';
 import { rareEvents } from './rare.ts';
 import type { RunColumns } from './run_model.ts';
-import { byKindOf, ColumnTrace, eventsOf } from './trace.ts';
+import { byKindOf, ColumnTrace, eventsOf, highestOf } from './trace.ts';
 
 /** The trace, once it is seen that all of it is on lanes that the run has: there is memory taken for each lane up to the highest. */
 function placed({ lanes }: RunInfo, columns: TraceColumns): ColumnTrace {
@@ -22,18 +22,14 @@ function placed({ lanes }: RunInfo, columns: TraceColumns): ColumnTrace {
   };
   const highest = highestOf(columns.lanes);
   if (highest >= lanes.length) refuse(columns.lanes.indexOf(highest), highest);
-  const sends = eventsOf(trace, 'send', 'requestSend', 'responseSend');
-  for (let i = 0; i < sends.length; i++) {
-    const to = trace.arg(sends[i] as number, sendTo);
-    if (to < 0 || to >= lanes.length) refuse(sends[i] as number, to);
+  for (const kind of ['send', 'requestSend', 'responseSend'] as const) {
+    const sends = eventsOf(trace, kind);
+    for (let i = 0; i < sends.length; i++) {
+      const to = trace.arg(sends[i] as number, sendTo);
+      if (to < 0 || to >= lanes.length) refuse(sends[i] as number, to);
+    }
   }
   return trace;
-}
-
-function highestOf(lanes: Uint16Array): number {
-  let highest = 0;
-  for (let i = 0; i < lanes.length; i++) highest = Math.max(highest, lanes[i] as number);
-  return highest;
 }
 
 /** The first argument of all that is sent. */

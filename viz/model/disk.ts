@@ -60,11 +60,12 @@ type Columns = { -readonly [Name in keyof LaneSyncs]: LaneSyncs[Name] };
 class LaneDisk {
   private readonly trace: TraceView;
   private readonly syncs: Columns;
+  /** Syncs under way, the first `open` of these: the event that began each, and the first write that it covers. */
   private readonly openEvents: number[] = [];
-  private readonly openWriteNs: number[] = [];
-  /** Files with a write that no sync covers yet, and when the first of those was. */
-  private readonly dirtyFiles: number[] = [];
-  private readonly dirtyNs: number[] = [];
+  private readonly openWrites: number[] = [];
+  private open = 0;
+  /** By file: its first write that no sync covers yet, or -1. */
+  private readonly firstWrites = new Map<number, number>();
 
   /** `starts`: how many syncs are begun on this lane. */
   constructor(trace: TraceView, starts: number) {
@@ -82,33 +83,34 @@ class LaneDisk {
     };
   }
 
-  write(file: number, atNs: number): void {
-    if (this.dirtyFiles.includes(file)) return;
-    this.dirtyFiles.push(file);
-    this.dirtyNs.push(atNs);
+  write(event: number, file: number): void {
+    if ((this.firstWrites.get(file) ?? -1) < 0) this.firstWrites.set(file, event);
   }
 
-  start(event: number, file: number, atNs: number): void {
-    const at = this.dirtyFiles.indexOf(file);
-    this.openEvents.push(event);
-    this.openWriteNs.push(at < 0 ? atNs : (this.dirtyNs[at] as number));
-    if (at >= 0) {
-      removeAt(this.dirtyFiles, at);
-      removeAt(this.dirtyNs, at);
-    }
+  start(event: number, file: number): void {
+    const write = this.firstWrites.get(file) ?? -1;
+    this.firstWrites.set(file, -1);
+    this.openEvents[this.open] = event;
+    this.openWrites[this.open++] = write < 0 ? event : write;
   }
 
   done(event: number, start: number, failed: boolean): void {
-    const at = this.openEvents.indexOf(start);
-    if (at < 0) return;
+    const { openEvents, openWrites } = this;
+    let at = 0;
+    while (at < this.open && openEvents[at] !== start) at++;
+    if (at === this.open) return;
     this.finish(at, this.trace.timesNs[event] as number, event, failed);
-    removeAt(this.openEvents, at);
-    removeAt(this.openWriteNs, at);
+    // The order is kept: what a crash cuts off is listed by its start.
+    for (this.open--; at < this.open; at++) {
+      openEvents[at] = openEvents[at + 1] as number;
+      openWrites[at] = openWrites[at + 1] as number;
+    }
   }
 
   cutOff(atNs: number): void {
-    for (let at = 0; at < this.openEvents.length; at++) this.finish(at, atNs, -1, false);
-    for (const list of [this.openEvents, this.openWriteNs, this.dirtyFiles, this.dirtyNs]) list.length = 0;
+    for (let at = 0; at < this.open; at++) this.finish(at, atNs, -1, false);
+    this.open = 0;
+    this.firstWrites.clear();
   }
 
   /** Every sync that was begun has ended by then. */
@@ -121,7 +123,7 @@ class LaneDisk {
     const { syncs, trace } = this;
     const row = syncs.length++;
     const start = this.openEvents[at] as number;
-    const writeNs = this.openWriteNs[at] as number;
+    const writeNs = trace.timesNs[this.openWrites[at] as number] as number;
     syncs.writeNs[row] = writeNs;
     syncs.startNs[row] = trace.timesNs[start] as number;
     syncs.doneNs[row] = doneNs;
@@ -131,12 +133,6 @@ class LaneDisk {
     syncs.failed[row] = failed ? 1 : 0;
     syncs.longestNs = Math.max(syncs.longestNs, doneNs - writeNs);
   }
-}
-
-/** Keeps the order: what a crash cuts off is listed by its start. */
-function removeAt(list: number[], at: number): void {
-  for (let i = at + 1; i < list.length; i++) list[i - 1] = list[i] as number;
-  list.pop();
 }
 
 /** Disk work by lane id. */
@@ -154,9 +150,8 @@ export function diskWork(trace: TraceView, endOfRunNs: number): ReadonlyMap<numb
       disks.set(lane, disk);
     }
     const kind = kinds[event];
-    if (kind === Kind.write) disk.write(trace.arg(event, writeFile), timesNs[event] as number);
-    else if (kind === Kind.syncStart)
-      disk.start(event, trace.arg(event, startFile), timesNs[event] as number);
+    if (kind === Kind.write) disk.write(event, trace.arg(event, writeFile));
+    else if (kind === Kind.syncStart) disk.start(event, trace.arg(event, startFile));
     else if (kind === Kind.syncDone)
       disk.done(event, causes[event] as number, trace.arg(event, doneError) !== 0);
     else disk.cutOff(timesNs[event] as number);

@@ -2,7 +2,7 @@
 import { argument, Kind } from '../../sim/trace/kinds.ts';
 import { Role } from './members.ts';
 import { Group, type MessageTable, Outcome } from './messages.ts';
-import { eventsOf, type TimeIndex, TimeIndexBuilder, type TraceView } from './trace.ts';
+import { eventsOf, merged, type TimeIndex, TimeIndexBuilder, type TraceView } from './trace.ts';
 
 /** Sorts of events that stay visible at every zoom, the most important first. */
 export const rareSorts = [
@@ -39,7 +39,7 @@ export function rareEvents(trace: TraceView, messages: MessageTable): ReadonlyMa
     return fresh;
   };
   const all = buildersOf(-1);
-  const events = eventsOf(trace, ...rareKinds);
+  const events = merged(rareSends(messages), eventsOf(trace, ...rareKinds));
   for (let i = 0; i < events.length; i++) {
     const event = events[i] as number;
     const sort = sortOf(trace, messages, event);
@@ -56,7 +56,7 @@ export function rareEvents(trace: TraceView, messages: MessageTable): ReadonlyMa
   return result;
 }
 
-/** Those that `sortOf` knows. */
+/** Those that `sortOf` knows, but for messages. */
 const rareKinds = [
   'violation',
   'crash',
@@ -71,7 +71,6 @@ const rareKinds = [
   'role',
   'drop',
   'requestDrop',
-  'send',
 ] as const;
 
 function sortOf(trace: TraceView, messages: MessageTable, event: number): RareSort | null {
@@ -99,7 +98,7 @@ function sortOf(trace: TraceView, messages: MessageTable, event: number): RareSo
     case Kind.requestDrop:
       return 'drop';
     case Kind.send:
-      return messageSort(messages, event);
+      return messages.groups[messages.rowOfEvent[event] as number] === Group.vote ? 'vote' : 'snapshot';
     default:
       throw new Error(`an event of kind ${trace.kinds[event]} is none of the rare ones`);
   }
@@ -110,11 +109,13 @@ function roleSort(role: number): RareSort | null {
   return role === Role.candidate || role === Role.preCandidate ? 'campaign' : null;
 }
 
-function messageSort(messages: MessageTable, event: number): RareSort | null {
-  const row = messages.rowOfEvent[event] as number;
-  if (row < 0) return null;
-  if (messages.outcomes[row] === Outcome.dropped) return null;
-  const group = messages.groups[row];
-  if (group === Group.snapshot) return 'snapshot';
-  return group === Group.vote ? 'vote' : null;
+/** The events that send a vote or a snapshot which is not lost. */
+function rareSends({ length, groups, outcomes, sendEvents, rowOfEvent }: MessageTable): Int32Array {
+  const sends: number[] = [];
+  for (let row = 0; row < length; row++) {
+    if (groups[row] !== Group.vote && groups[row] !== Group.snapshot) continue;
+    const send = sendEvents[row] as number;
+    if (outcomes[row] !== Outcome.dropped && rowOfEvent[send] === row) sends.push(send);
+  }
+  return Int32Array.from(sends);
 }

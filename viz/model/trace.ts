@@ -118,7 +118,7 @@ export function columnsOfTrace(trace: RecordedTrace): TraceColumns {
 
 /**
  * The events of some kinds, in the order of the trace. What is derived from a long trace goes over it here and nowhere else, and only
- * once: a dozen loops in as many functions would each run uncompiled at first.
+ * once: a dozen loops in as many functions would each run uncompiled at first. Not to be changed: it may be the trace's own list.
  */
 export function eventsOf(trace: TraceView, ...names: readonly KindName[]): Int32Array {
   const { starts, flat } = byKindOf(trace);
@@ -134,7 +134,9 @@ export function byKindOf(trace: TraceView): Groups {
   return trace.byKind;
 }
 
-function merged(one: Int32Array, other: Int32Array): Int32Array {
+/** Two lists of events as one. Fresh memory is most of what reading a long trace costs, so nothing is copied that needn't be. */
+export function merged(one: Int32Array, other: Int32Array): Int32Array {
+  if (one.length === 0) return other;
   const both = new Int32Array(one.length + other.length);
   let [i, j] = [0, 0];
   while (i < one.length && j < other.length)
@@ -169,15 +171,22 @@ export function grouped(keys: Int32Array, count: number): Groups {
 
 /** Events by the lane that they are on, each lane's in their order. */
 export function byLane({ lanes }: TraceView, events: Int32Array): ReadonlyMap<number, Int32Array> {
-  const keys = events.map((event) => lanes[event] as number);
-  const { starts, flat } = grouped(keys, 1 << 16);
-  const sorted = flat.map((at) => events[at] as number);
+  const keys = new Int32Array(events.length);
+  for (let at = 0; at < keys.length; at++) keys[at] = lanes[events[at] as number] as number;
+  const { starts, flat: sorted } = grouped(keys, highestOf(keys) + 1);
+  for (let at = 0; at < sorted.length; at++) sorted[at] = events[sorted[at] as number] as number;
   const found = new Map<number, Int32Array>();
   for (let at = 0; at < sorted.length;) {
     const lane = lanes[sorted[at] as number] as number;
-    found.set(lane, sorted.slice(at, (at = starts[lane + 1] as number)));
+    found.set(lane, sorted.subarray(at, (at = starts[lane + 1] as number)));
   }
   return found;
+}
+
+export function highestOf(numbers: ArrayLike<number>): number {
+  let highest = 0;
+  for (let i = 0; i < numbers.length; i++) highest = Math.max(highest, numbers[i] as number);
+  return highest;
 }
 
 /** Events of one sort in time order: counted and found per stretch of time by binary search, exactly, at any zoom. */
