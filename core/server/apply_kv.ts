@@ -409,6 +409,12 @@ function pairsIn(response: ResponseOp): readonly KeyValue[] {
   return response.kind === 'delete_range' ? response.delete_range.prev_kvs : noPairs;
 }
 
+/** Whether it is an answer about keys, which `answerBytes` can weigh. */
+export function isOfKeys(response: ClientResponse): response is ResponseOp {
+  const { kind } = response;
+  return kind === 'range' || kind === 'put' || kind === 'delete_range' || kind === 'txn';
+}
+
 /** What an answer weighs, with all txns in it. */
 export function answerBytes(answer: ResponseOp): number {
   let bytes = 0;

@@ -32,7 +32,7 @@ import { type ByteString, fromBytes, fromText } from '../../base/bytes.ts';
 import { type NodeId, noNode } from '../../base/ids.ts';
 import { allUnreadBytesMax, keepAlivesWaitingMax, pairsPerTurn, unreadBytesMax } from '../../limits.ts';
 import type { Log } from '../../ports.ts';
-import { answerBytes } from '../../server/apply_kv.ts';
+import { answerBytes, isOfKeys } from '../../server/apply_kv.ts';
 import type { Member } from '../../server/member.ts';
 import { errorOfReason, reasonOf, RequestFailure } from '../config/errors.ts';
 import { ifInstalled, packageRoot } from '../config/package_root.ts';
@@ -62,9 +62,7 @@ const smallBytes = 64 * 1024;
 
 /** Small answers always go out: whoever reads a long list may write meanwhile. */
 function isLarge(response: SuccessResponse): boolean {
-  const { kind } = response;
-  const isOfKeys = kind === 'range' || kind === 'put' || kind === 'delete_range' || kind === 'txn';
-  const bytes = isOfKeys ? answerBytes(response) : encodeResponse(response).length;
+  const bytes = isOfKeys(response) ? answerBytes(response) : encodeResponse(response).length;
   return bytes > smallBytes;
 }
 
@@ -74,14 +72,15 @@ class Unread {
   private readonly byClient = new Map<Socket, number>();
 
   /** Whether the client of this call leaves so much lying that it gets no more. */
-  isFull(call: Call): boolean {
+  private isFull(call: Call): boolean {
     if (this.allBytes <= unreadBytesMax) return false;
     const own = this.byClient.get(call.socket) ?? 0;
     return own > unreadBytesMax || (own > 0 && this.allBytes > allUnreadBytesMax);
   }
 
-  /** Answers, and counts that until it has left. */
+  /** Answers if there is room, and counts that until it has left. */
   answer(call: Call, response: SuccessResponse): void {
+    if (this.isFull(call) && isLarge(response)) return call.end(errors.tooManyRequests);
     const size = call.answer(bodyOf(response));
     if (size < smallBytes) return;
     this.add(call.socket, size);
@@ -103,7 +102,6 @@ function unaryMethods(host: ServedMember, credentials: Credentials): readonly Se
     const send = (response: SuccessResponse): void => unread.answer(call, response);
     const answer = (response: ClientResponse): void => {
       if (response.kind === 'error') call.end(response);
-      else if (unread.isFull(call) && isLarge(response)) call.end(errors.tooManyRequests);
       else if (response.kind === 'range' && response.range.kvs.length > pairsPerTurn)
         setTimeout(toStranger(send), 0, response);
       else send(response);

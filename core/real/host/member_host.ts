@@ -19,7 +19,7 @@ import type { Clock, DiskErrorCode, Log, Random, StreamId } from '../../ports.ts
 import { type Message, messageTypeName, type SnapMessage } from '../../raft/message.ts';
 import { ApplyError } from '../../server/apply.ts';
 import { checkRight } from '../../server/apply_auth.ts';
-import { answerBytes } from '../../server/apply_kv.ts';
+import { answerBytes, isOfKeys } from '../../server/apply_kv.ts';
 import { dbPath } from '../../server/boot.ts';
 import type { MemberConfig } from '../../server/config.ts';
 import { Member } from '../../server/member.ts';
@@ -437,9 +437,7 @@ const waitingAnswerBytesMax = 4096;
 
 /** A large answer does not wait: only its face knows whether there is room for it (faces/grpc.ts). */
 function mayWait(response: ClientResponse): boolean {
-  const { kind } = response;
-  const isOfKeys = kind === 'range' || kind === 'put' || kind === 'delete_range' || kind === 'txn';
-  return isOfKeys && answerBytes(response) <= waitingAnswerBytesMax;
+  return isOfKeys(response) && answerBytes(response) <= waitingAnswerBytesMax;
 }
 
 /**

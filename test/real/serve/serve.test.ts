@@ -1,13 +1,14 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client, credentials } from '@grpc/grpc-js';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { SnapshotResponse } from '../../../core/api/maintenance.ts';
 import { revisionHeader, type Rpc, rpcs, snapshotRpc } from '../../../core/api/rpcs.ts';
 import { encodeMessage } from '../../../core/api/wire.ts';
 import { fromText } from '../../../core/base/bytes.ts';
-import { pairsPerTurn } from '../../../core/limits.ts';
-import { methodOf } from '../../../core/real/faces/grpc_server.ts';
+import { pairsPerTurn, unreadBytesMax } from '../../../core/limits.ts';
+import { memberMethods } from '../../../core/real/faces/grpc.ts';
+import { type Call, methodOf } from '../../../core/real/faces/grpc_server.ts';
 import * as lockMessages from '../../../core/real/faces/lock.ts';
 import type { LeaseId } from '../../../core/store/mvcc/revision.ts';
 import { GrpcSession } from '../../etcd_grpc.ts';
@@ -72,6 +73,20 @@ describe('a served member', () => {
     });
     expect(await session.call('etcdserverpb.KV/Put', body)).toMatchObject({ status: 0 });
     session.close();
+  });
+
+  it('lets the answers of one sync leave in several turns', async () => {
+    const put = { key: fromText('a'), value: fromText('1') };
+    let [given, givenAfterTurn] = [0, 0];
+    const answers = Array.from({ length: 200 }, async () => {
+      await detcd.served.host.request({ kind: 'put', put }, undefined);
+      if (given++ === 100) setImmediate(() => (givenAfterTurn = given));
+    });
+    // With a clock that stands still, none has waited too long.
+    const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now());
+    await Promise.all(answers).finally(() => clock.mockRestore());
+    expect(givenAfterTurn).toBeGreaterThan(100);
+    expect(givenAfterTurn).toBeLessThan(110);
   });
 
   it('writes a long list in another turn than it was read in', async () => {
@@ -224,5 +239,34 @@ describe('an entry that can not be applied', () => {
     } finally {
       rmSync(root, { recursive: true, force: true });
     }
+  });
+});
+
+describe('a client that does not read its answers', () => {
+  it.each([1000, pairsPerTurn + 1])('gets no more lists of %i pairs than there is room for', (count) => {
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
+    const kvs = Array.from({ length: count }, () => ({ key: 'k', value: 'v'.repeat(100) }));
+    const host = {
+      call: (_request: unknown, _token: unknown, answer: (response: unknown) => void) =>
+        answer({ kind: 'range', range: { kvs } }),
+    };
+    const methods = memberMethods(host as never, { ofCall: () => undefined } as never, undefined as never);
+    const range = methods.find(({ definition }) => definition.path === rpcs.range.grpcPath);
+    const [socket, told] = [{}, [] as string[]];
+    for (let i = 0; i < 4; i++) {
+      const asking = {
+        socket,
+        headers: {},
+        answer: () => told.push('answer') && unreadBytesMax,
+        end: ({ message }: Error) => told.push(message),
+        whenFlushed: () => undefined,
+      } as unknown as Call;
+      range?.begin(asking);
+      asking.onRequest({ key: 'k' });
+    }
+    vi.runAllTimers();
+    const refused = 'etcdserver: too many requests';
+    expect(told).toEqual(['answer', 'answer', refused, refused]);
   });
 });
