@@ -1,27 +1,52 @@
+import type { Worker } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../sim/etcd/run.ts';
-import { describePage } from './page_stage.ts';
+import type { RunSpec } from '../../viz/model/worker_protocol.ts';
+import type { Opened } from './browser.ts';
+import { describePage, type PageStage } from './page_stage.ts';
 
 const durationMs = 5000;
 
+/** A page that keeps one simulator for all stories: a new one spends longer on compiling than on its run. */
+async function openWithSimulator(stage: PageStage): Promise<Opened> {
+  const opened = await stage.browser.open(stage.home);
+  const isSimulator = (worker: Worker): boolean => worker.url().includes('run_worker');
+  const started = opened.page.waitForEvent('worker', isSimulator);
+  await opened.page.evaluate(`location.hash = 'scenario=calm-days&durationMs=1000'`);
+  await opened.page.evaluate(
+    `void (window.simulator = new Worker('${(await started).url()}', { type: 'module' }))`,
+  );
+  await opened.page.waitForSelector('.run');
+  return opened;
+}
+
+const runAndShow = (spec: RunSpec): string => `
+  simulator.onmessage = ({ data }) => {
+    if (data.type === 'error') throw new Error(data.text);
+    if (data.type === 'result') location.hash = 'trace=' + URL.createObjectURL(new Blob([data.bytes]));
+  };
+  simulator.postMessage(${JSON.stringify({ type: 'run', ...spec })});`;
+
 describePage('determinism: Chromium finds the digest that Node finds', (stage) => {
+  let opened: Opened | undefined;
+
   it.each(catalogue.map((scenario, i) => ({ ...scenario, seed: String(1 + (i % 5)) })))(
     '$name, seed $seed',
     async ({ seed, ...scenario }) => {
-      const { page, errors } = await stage.browser.open(
-        `${stage.home}#scenario=${scenario.name}&seed=${seed}&durationMs=${durationMs}`,
-      );
+      const { page, errors } = (opened ??= await openWithSimulator(stage));
+      await page.evaluate(runAndShow({ scenario: scenario.name, seed, options: { durationMs } }));
       // The page's worker runs it at the same time.
-      const inNode = runScenario({ scenario, seed, durationMs });
-      await page.waitForSelector('.run');
-      expect(await page.locator('.facts code').first().textContent()).toBe(inNode.info.digest);
-      expect(errors).toEqual([]);
-      await page.close();
+      const { digest } = runScenario({ scenario, seed, durationMs }).info;
+      await expect
+        .poll(() => page.locator('.facts code').first().textContent(), { timeout: 30_000 })
+        .toBe(digest);
+      await page.evaluate('new Promise(requestAnimationFrame)');
+      expect(errors.splice(0)).toEqual([]);
     },
   );
 
-  it('also with a planted bug', async () => {
+  it('also by a link, with a planted bug', async () => {
     const [scenario] = catalogue.filter(({ name }) => name === 'power-failure');
     if (scenario === undefined) throw new Error('no such scenario');
     const inNode = runScenario({ scenario, seed: '1', durationMs, bugs: ['respond-before-fsync'] });

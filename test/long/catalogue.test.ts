@@ -33,7 +33,9 @@ describe('the canary', () => {
     if (scenario === undefined) throw new Error('the catalogue lacks majority-crash');
     const bugs = ['respond-before-fsync'] as const;
     const red: RunInfo[] = [];
-    for (let seed = 1; seed <= 50; seed++) {
+    const namesClient = ({ verdict }: RunInfo): boolean =>
+      verdict.violations.some(({ sentence }) => /by c\d+ /.test(sentence));
+    for (let seed = 1; seed <= 50 && !red.some(namesClient); seed++) {
       const { info } = runScenario({ scenario, seed: String(seed), bugs });
       if (!info.verdict.passed) red.push(info);
     }
@@ -43,7 +45,6 @@ describe('the canary', () => {
     const again = runScenario({ scenario, seed: first.seed, bugs, interventions: first.interventions }).info;
     expect(again.digest).toBe(first.digest);
     expect(again.verdict.passed).toBe(false);
-    const words = red.flatMap(({ verdict }) => verdict.violations.map(({ sentence }) => sentence));
-    expect(words.some((sentence) => /by c\d+ /.test(sentence))).toBe(true);
+    expect(red.some(namesClient)).toBe(true);
   });
 });

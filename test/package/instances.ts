@@ -8,7 +8,8 @@ const peer = 'http://127.0.0.1:22480';
 /** By document: run in its folder, after its blocks. */
 export const instances: Readonly<Record<string, string>> = {
   'CONTRIBUTING.md': `
-DETCD_UPDATE=1 npx vitest run test/cluster/corpus.test.ts test/real/serve/proto.test.ts test/bugs/document.test.ts test/faults/records.test.ts`,
+DETCD_UPDATE=1 npm test -- test/cluster/corpus.test.ts
+DETCD_UPDATE=1 npx vitest run test/real/serve/proto.test.ts test/bugs/document.test.ts test/faults/records.test.ts`,
   'docs/BUGS.md': `
 npx detcd bugs hunt respond-before-fsync --seeds 3`,
   'docs/CTL.md': `
