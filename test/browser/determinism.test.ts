@@ -2,7 +2,6 @@ import type { Worker } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../sim/etcd/run.ts';
-import type { RunSpec } from '../../viz/model/worker_protocol.ts';
 import type { Opened } from './browser.ts';
 import { describePage, type PageStage } from './page_stage.ts';
 
@@ -21,7 +20,7 @@ async function openWithSimulator(stage: PageStage): Promise<Opened> {
   return opened;
 }
 
-const runAndShow = (spec: RunSpec): string => `
+const runAndShow = (spec: object): string => `
   simulator.onmessage = ({ data }) => {
     if (data.type === 'error') throw new Error(data.text);
     if (data.type === 'result') location.hash = 'trace=' + URL.createObjectURL(new Blob([data.bytes]));
