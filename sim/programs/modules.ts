@@ -444,16 +444,22 @@ function separate(name: PropertyKey, otherwise?: () => unknown): void {
   });
 }
 
-/** What a program knows as `globalThis`. Its own object holds what it has set. */
+/**
+ * What a program knows as `globalThis`. Its own object holds what it has set. Under symbols it has nothing else: there libraries look for
+ * another copy of themselves, and from Node 22 on undici would find Node's, with one pool and one timer for all machines and all runs.
+ */
 function globalOf(process: NodeProcess): object {
-  const put = (own: Loose, name: PropertyKey): boolean => {
+  const put = (own: Loose, name: string | symbol): boolean => {
+    if (typeof name === 'symbol') return true;
     separate(name);
     process.own(globalsOf).set(name, own[name]);
     return true;
   };
+  const shared = (name: string | symbol): unknown =>
+    typeof name === 'string' || name === Symbol.toStringTag ? realm[name] : undefined;
   return new Proxy({} as Loose, {
-    get: (own, name) => (Object.hasOwn(own, name) ? own[name] : realm[name]),
-    has: (own, name) => name in own || realm[name] !== undefined,
+    get: (own, name) => (Object.hasOwn(own, name) ? own[name] : shared(name)),
+    has: (own, name) => name in own || shared(name) !== undefined,
     set: (own, name, value) => Reflect.set(own, name, value) && put(own, name),
     defineProperty: (own, name, descriptor) =>
       Reflect.defineProperty(own, name, descriptor) && put(own, name),

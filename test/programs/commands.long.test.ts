@@ -54,6 +54,22 @@ it.for(engines.filter(({ name }) => /node/i.test(name)))(
   },
 );
 
+it.for([{ name: 'this Node.js' }, ...engines.filter(({ name }) => /node/i.test(name))])(
+  'under $name no two machines fetch through one pool',
+  (engine, { skip }) => {
+    const binary =
+      'package' in engine ? (binaryOf(engine) ?? skip('it could not be installed')) : process.execPath;
+    const folder = project({
+      'a.js': `const pool = () => globalThis[Symbol.for('undici.globalDispatcher.1')];
+        require('assert').equal(pool(), undefined);
+        fetch('http://c').catch(() => require('assert')(pool()));`,
+      'run.mjs': `export default { machines: { a: { program: 'a.js' }, b: { program: 'a.js' } }, absent: ['c:80'], durationMs: 100 }`,
+    });
+    const { status, stdout } = spawnSync(binary, [bin, 'run', 'run.mjs'], { cwd: folder, ...limits });
+    expect(status, stdout).toBe(0);
+  },
+);
+
 it('who never yields is told with the line, and the next run works', () => {
   expect(() => simulated({ 'a.js': 'const end = Date.now() + 5;\nwhile (Date.now() < end);' })).toThrow(
     /^a \(a\.js:2\) has not yielded/,
