@@ -7,7 +7,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { getHeapStatistics } from 'node:v8';
+import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
 import { gzipSync } from 'node:zlib';
 import { packageRoot } from '../../core/real/config/package_root.ts';
 import { printError } from '../../core/real/host/printing.ts';
@@ -268,9 +268,16 @@ function recordedIn(bytes: Buffer): Recorded {
   });
 }
 
+/** So much of the heap's limit is for objects that die young, at most. Node tells only the sum. */
+const youngBytesMax = (Number.parseInt(process.versions.node, 10) >= 23 ? 192 : 48) * 2 ** 20;
+
 /** Node ends without a word of ours when its heap is full. Judging takes about half as much again as the history. */
 function requireRoom(line: number): void {
-  const { used_heap_size: usedBytes, heap_size_limit: limitBytes } = getHeapStatistics();
+  const { heap_size_limit: allBytes } = getHeapStatistics();
+  const limitBytes = Math.max(allBytes - youngBytesMax, allBytes / 4);
+  const usedBytes = getHeapSpaceStatistics()
+    .filter(({ space_name }) => !space_name.startsWith('new_'))
+    .reduce((sum, { space_used_size }) => sum + space_used_size, 0);
   if (usedBytes < limitBytes * 0.6) return;
   const expected = `a history that fits into a heap of ${Math.round(limitBytes / 2 ** 20)} MiB`;
   throw new HistoryFormatError(

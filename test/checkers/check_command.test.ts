@@ -239,7 +239,7 @@ describe('detcd check of odd files', () => {
     const words = ['--max-old-space-size=100', bin, 'check', file('long.txt')];
     const { status, stderr } = spawnSync(process.execPath, words, { encoding: 'utf8' });
     expect(stderr).toMatch(
-      /^\S+long.txt: line \d+: expected a history that fits into a heap of \d+ MiB.*\n$/,
+      /^\S+long.txt: line \d+: expected a history that fits into a heap of 100 MiB.*\n$/,
     );
     expect(status).toBe(2);
   });

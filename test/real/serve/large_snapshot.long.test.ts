@@ -4,6 +4,8 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { expect, it } from 'vitest';
 import { nodeId } from '../../../core/base/ids.ts';
 import { emptySnapshot } from '../../../core/raft/entry.ts';
@@ -18,12 +20,18 @@ import { Publisher } from '../../../core/storage/snap/snapshotter.ts';
 
 const mebibyte = 1024 * 1024;
 const databaseBytes = 100 * mebibyte;
-/** The sockets' buffers, and garbage that is not collected yet. */
-const heldBytesMax = 40 * mebibyte;
+/** The sockets' buffers. */
+const heldBytesMax = 20 * mebibyte;
 
 const [publisherToken, receivedToken] = [1, 2];
 
+setFlagsFromString('--expose-gc');
+const collect = runInNewContext('gc') as () => void;
+
+/** Without garbage, of which each version of Node keeps another amount. What one collection has found is free when the next begins. */
 function bytesHeld(): number {
+  collect();
+  collect();
   return process.memoryUsage().arrayBuffers;
 }
 
@@ -48,11 +56,17 @@ it('a snapshot of 100 MB goes to the disk without being held in memory', { timeo
   const publisher = new Publisher(disk, publisherToken);
   const dbs = new SnapDbs(disk, 'snap', publisher);
   disk.makeDirectory('snap');
+  const held: number[] = [];
+  let receivedBytes = 0;
   const handler = {
     receiveSnapshot() {
       const receipt = dbs.receive(7);
       return {
-        write: (bytes: Uint8Array) => receipt.write(bytes),
+        write(bytes: Uint8Array) {
+          receipt.write(bytes);
+          receivedBytes += bytes.length;
+          if (receivedBytes >= (held.length + 1) * 25 * mebibyte) held.push(bytesHeld());
+        },
         abort: () => receipt.abort(),
         finish(told: (refused: string | null) => void) {
           published = () => told(null);
@@ -74,13 +88,9 @@ it('a snapshot of 100 MB goes to the disk without being held in memory', { timeo
     const message: Message = { type: MessageType.snap, from, to, term: 5, snapshot: emptySnapshot };
     const identity = { id: from, clusterId: 1n, ids, peerUrls: [] };
     const before = bytesHeld();
-    let held = 0;
-    const watch = setInterval(() => (held = Math.max(held, bytesHeld() - before)), 1);
-    const refused = await postSnapshot(dialer, url, identity, message, database);
-    clearInterval(watch);
-    expect(refused).toBeNull();
-    expect(held).toBeGreaterThan(0);
-    expect(held).toBeLessThan(heldBytesMax);
+    expect(await postSnapshot(dialer, url, identity, message, database)).toBeNull();
+    expect(held).toHaveLength(4);
+    expect(Math.max(...held) - before).toBeLessThan(heldBytesMax);
     expect(readdirSync(join(root, 'snap'))).toEqual(['0000000000000007.snap.db']);
     const sent = createHash('sha256').update(database).digest('hex');
     expect(hashOfFile(join(root, 'snap', '0000000000000007.snap.db'))).toBe(sent);
