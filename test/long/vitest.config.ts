@@ -40,8 +40,8 @@ export default withCompiled({
     setupFiles: ['test/seed.ts'],
     testTimeout: part === 'computing' ? 3_600_000 : 1_200_000,
     hookTimeout: part === 'computing' ? 3_600_000 : 60_000,
-    // A worker that gets so little time would not start in time.
-    isolate: part !== 'computing',
+    // A new worker for each file would compile the simulator anew, and one that gets little time would not start in time.
+    isolate: false,
     maxWorkers: '100%',
     sequence: { sequencer: CatalogueFirst },
   },

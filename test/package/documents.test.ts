@@ -91,6 +91,7 @@ function shortened({ line, code, shown }: Command): string {
       /(--seeds|--runs) (\d+)/,
       (_, flag: string, count: string) => `${flag} ${Math.min(Number(count), seedsMax)}`,
     )
+    .replace(/detcd compare \w+$/, '$& --seeds 1')
     .replace(/--time \w+/, '--time 2s')
     .replace(/detcd shrink(?!.*--time)/, '$& --time 3s');
 }
