@@ -81,6 +81,53 @@ describePage('the stage', (stage) => {
     await page.close();
   });
 
+  it('explains its marks, and the menu of a machine leaves it in sight', async () => {
+    const { page } = await stage.browser.open(`${stage.home}#live=on&members=5&stage`, {
+      reducedMotion: 'reduce',
+    });
+    await page.waitForSelector('.ring-machines circle');
+    expect(await page.locator('.ring-legend text').allTextContents()).toEqual(
+      expect.arrayContaining(['vote', 'heartbeat', 'response', 'number and colour: the term']),
+    );
+    for (const [width, height] of [
+      [1280, 720],
+      [820, 1100],
+    ] as const) {
+      await page.setViewportSize({ width, height });
+      for (const machine of await page.locator('.ring-machines circle').all()) {
+        await machine.click();
+        await page.getByRole('menuitem').first().waitFor();
+        const [disc, menu] = await Promise.all(
+          [machine, page.getByRole('menu')].map((each) => each.boundingBox()),
+        );
+        if (!disc || !menu) throw new Error('expected both in sight');
+        const gap = Math.max(menu.x - disc.x - disc.width, disc.x - menu.x - menu.width);
+        expect(gap).toBeGreaterThan(0);
+        expect(gap).toBeLessThan(20);
+        await page.keyboard.press('Escape');
+      }
+    }
+    await page.close();
+  });
+
+  it('has a headline of two lines on a phone, and no controls on paper', async () => {
+    const { page } = await stage.browser.open(`${stage.home}#live=on&members=5&stage`, {
+      reducedMotion: 'reduce',
+    });
+    await page.setViewportSize({ width: 390, height: 844 });
+    await page.waitForSelector('.ring-machines circle');
+    const [lines, wraps] = await page.evaluate<[number, string]>(`(() => {
+      const { height, lineHeight, whiteSpace } = getComputedStyle(document.querySelector('.ring-news'));
+      return [Math.round(parseFloat(height) / parseFloat(lineHeight)), whiteSpace];
+    })()`);
+    expect([lines, wraps]).toEqual([2, 'normal']);
+    await page.emulateMedia({ media: 'print' });
+    expect(await page.locator('.ring-bar > :visible').allTextContents()).toEqual([
+      expect.stringMatching(/s$/),
+    ]);
+    await page.close();
+  });
+
   it('fits the window with all its controls, and gives way to the table', async () => {
     const { page } = await stage.browser.open(`${stage.home}#live=on&members=5&stage`, {
       reducedMotion: 'reduce',

@@ -39,6 +39,10 @@ describePage('for those who teach', (stage) => {
     await page.waitForFunction('document.fullscreenElement !== null');
     expect(await size()).toBeGreaterThan(usual);
     expect([...(await accessProblems(page)), ...(await axeViolations(page))]).toEqual([]);
+    const box = (selector: string): string => `document.querySelector('${selector}').getBoundingClientRect()`;
+    expect(await page.evaluate(`${box('.lesson h2')}.top - ${box('.lesson-notes')}.bottom`)).toBeGreaterThan(
+      2,
+    );
     const [notes] = await Promise.all([
       page.waitForEvent('popup'),
       page.getByRole('button', { name: /^Notes/ }).click(),
@@ -105,6 +109,15 @@ describePage('for those who teach', (stage) => {
     const { page } = await stage.browser.open(`${stage.home}#lesson=leader&embed`, still);
     await page.locator('.ring-news', { hasText: 'becomes leader' }).waitFor();
     expect(await page.locator('.ring-logs rect').count()).toBe(0);
+    await page.close();
+  });
+
+  it('the clip of a live run is of what has just been seen', async () => {
+    const { page } = await stage.browser.open(`${stage.home}#live=on&members=3&stage`);
+    await page.waitForFunction(`document.querySelector('.ring-bar input')?.valueAsNumber > 1000`);
+    await page.getByRole('button', { name: /^Share/ }).click();
+    const second = async (name: string): Promise<number> => Number(await page.getByLabel(name).inputValue());
+    expect((await second('to second')) - (await second('Clip from second'))).toBeGreaterThan(0.9);
     await page.close();
   });
 

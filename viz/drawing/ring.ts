@@ -14,7 +14,15 @@ import { argument, Kind, roleNames } from '../../sim/trace/kinds.ts';
 import type { Lane } from '../../sim/trace/run_info.ts';
 import { raftLogAt } from '../model/disk.ts';
 import { memberStateAt, Role } from '../model/members.ts';
-import { Group, messageChip, messagesTouching, Outcome, typeOf, visibleEndNs } from '../model/messages.ts';
+import {
+  Group,
+  groupNames,
+  messageChip,
+  messagesTouching,
+  Outcome,
+  typeOf,
+  visibleEndNs,
+} from '../model/messages.ts';
 import { firstEndingAfter, type Operation, Status } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { later, t, translated } from '../model/text.ts';
@@ -123,13 +131,16 @@ interface Plan {
   readonly radius: number;
   readonly clientsY: number;
   readonly logs: { readonly at: Point; readonly pitch: Point } | null;
+  /** Where the marks are explained; null if there is no room. */
+  readonly legend: Point | null;
   /** No type is smaller. */
   readonly typeMin: number;
 }
 
 function screenPlan({ machines, logs, isPlain }: Cast, isUpright: boolean): Plan {
   const size = logs === 0 ? [640, 680] : isUpright ? [640, 790 + 56 * logs] : [1210, 680];
-  const at = isUpright ? { x: 130, y: 730 } : { x: 740, y: 320 - 28 * logs };
+  const hasLegend = !isUpright && logs > 0 && logs <= 7;
+  const at = isUpright ? { x: 130, y: 730 } : { x: 740, y: (hasLegend ? 250 : 320) - 28 * logs };
   return {
     viewBox: isPlain ? '-10 -20 660 720' : `0 0 ${size.join(' ')}`,
     width: 640,
@@ -138,6 +149,7 @@ function screenPlan({ machines, logs, isPlain }: Cast, isUpright: boolean): Plan
     radius: Math.min(isPlain ? 72 : 54, 440 / machines + 2),
     clientsY: 625,
     logs: logs === 0 ? null : { at, pitch: { x: 56, y: 56 } },
+    legend: hasLegend ? { x: at.x + 10, y: at.y + 56 * logs + 96 } : null,
     typeMin: 0,
   };
 }
@@ -168,6 +180,7 @@ function phonePlan({ machines, logs, isPlain }: Cast, shape: number): Plan {
     radius,
     clientsY: bottom + 24,
     logs: logs === 0 ? null : { at: { x: 100, y: bottom + 126 }, pitch },
+    legend: null,
     typeMin: machines > detailedMax ? 0 : Math.min(26, radius * 0.38),
   };
 }
@@ -238,6 +251,7 @@ export class Ring {
     this.drawMachines();
     this.drawClients();
     this.drawLogs();
+    this.drawLegend();
     this.layer('words', 'text', this.texts);
   }
 
@@ -537,6 +551,30 @@ export class Ring {
       return box;
     });
     this.layer('clients', 'rect', boxes);
+  }
+
+  private drawLegend(): void {
+    const { palette, plan } = this;
+    if (plan.legend === null) return void this.root.selectAll('g.ring-legend *').remove();
+    const { x, y } = plan.legend;
+    const quiet = { dy: '0.35em', fill: palette.muted, 'font-size': 17, 'font-weight': 500 };
+    const texts: Attributes[] = [{ words: t`number and colour: the term`, x: x + 194, y: y - 48, ...quiet }];
+    const mark = (words: string, at: number, looks: Attributes): Attributes => {
+      const [cx, cy] = [x + 150 * (at % 3), y + 32 * Math.floor(at / 3)];
+      texts.push({ words, x: cx + 20, y: cy, 'text-anchor': 'start', ...quiet });
+      return { cx, cy, r: 8, fill: 'none', ...looks };
+    };
+    const messages = groupNames.map((name, group) => {
+      const fill = groupColor(palette, group);
+      return mark(translated(name), group, { fill, stroke: fill, r: group === Group.heartbeat ? 4 : 8 });
+    });
+    const arc = { pathLength: 3, 'stroke-dasharray': '2 1', 'stroke-width': 4, r: 10 };
+    this.layer('legend', 'circle', [
+      ...messages,
+      mark(t`response`, 6, { stroke: palette.muted }),
+      mark(t`time without a leader\u2019s message`, 7, { stroke: groupColor(palette, Group.vote), ...arc }),
+    ]);
+    this.layer('legend', 'text', texts);
   }
 
   /** The newest entries, unless so many wait that the last committed one would be out of sight: what happens next happens there. */

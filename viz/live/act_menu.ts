@@ -8,6 +8,11 @@ import type { RunModel } from '../model/run_model.ts';
 import { t, translated } from '../model/text.ts';
 import type { Act, LifeState, Target } from './acts.ts';
 
+/** A menu's corner in the window, or a box beside which it stands; null: in the middle. */
+export type MenuPlace = { readonly x: number; readonly y: number } | DOMRect | null;
+
+const besidePx = 16;
+
 interface MenuRequest {
   /** "n2", "n1 \u2192 n3". */
   readonly name: string;
@@ -17,8 +22,7 @@ interface MenuRequest {
   /** Entries that lead to another menu, before the acts. */
   readonly more: readonly { readonly words: string; readonly open: () => void }[];
   readonly choose: (act: Act) => void;
-  /** Corner in the window; null: in the middle. */
-  readonly at: { readonly x: number; readonly y: number } | null;
+  readonly at: MenuPlace;
 }
 
 /** One menu for the page: what can be done to what was pointed at. Arrows and first letters move, Enter does it, Escape closes. */
@@ -77,10 +81,14 @@ export class ActMenu {
     return item;
   }
 
-  private place(at: MenuRequest['at']): void {
+  private place(at: MenuPlace): void {
     const { element } = this;
     const { offsetWidth, offsetHeight } = element;
-    const x = at?.x ?? (innerWidth - offsetWidth) / 2;
+    let x = at?.x ?? (innerWidth - offsetWidth) / 2;
+    if (at instanceof DOMRect) {
+      x = at.right + besidePx;
+      if (x + offsetWidth > innerWidth) x = at.left - besidePx - offsetWidth;
+    }
     const y = at?.y ?? (innerHeight - offsetHeight) / 3;
     element.style.left = `${Math.max(8, Math.min(x, innerWidth - offsetWidth - 8))}px`;
     element.style.top = `${Math.max(8, Math.min(y, innerHeight - offsetHeight - 8))}px`;

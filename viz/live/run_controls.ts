@@ -13,7 +13,8 @@ import { leaderOf } from '../model/members.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { reasonOf, t, translated } from '../model/text.ts';
 import type { CompareControl } from '../panels/compare.ts';
-import { ActMenu, laneTarget, placeAt, placeOfEvent } from './act_menu.ts';
+import type { Pointed } from '../panels/stage.ts';
+import { ActMenu, type MenuPlace, laneTarget, placeAt, placeOfEvent } from './act_menu.ts';
 import {
   type Act,
   actsOn,
@@ -87,10 +88,10 @@ export class RunControls {
   }
 
   /** The menu for a machine of the stage, or for its link to another one. With a delay, that link gets it, both ways. */
-  actOn(lane: number, atNs: number, to = 0, delayMs = 0): void {
+  actOn({ lane, to = 0, delayMs = 0, box }: Pointed, atNs: number): void {
     const { model } = this.view.session;
     const target: Target = to === 0 ? laneTarget(model, lane, atNs) : { kind: 'link', from: lane, to };
-    if (delayMs === 0) return this.openMenu(target, atNs, null);
+    if (delayMs === 0) return this.openMenu(target, atNs, box);
     const settings = { delayMinNs: delayMs * 1e6 };
     const actions: Act['actions'] = [
       { kind: 'link', from: [lane], to: [to], settings },
@@ -224,7 +225,7 @@ export class RunControls {
   private openMenu(
     target: Target,
     atNs: number,
-    at: { readonly x: number; readonly y: number } | null,
+    at: MenuPlace,
     past = this.workshop.underway === null,
   ): void {
     const { model } = this.view.session;

@@ -164,6 +164,15 @@ function filmMs(model: RunModel, fromNs: number, toNs: number): number {
 /** A link that is pulled gets so much delay for each pixel, and from so many on. */
 const [pulledMs, pullMin] = [2, 10];
 
+/** A machine, or its link `to` another, which may have been pulled. */
+export interface Pointed {
+  readonly lane: number;
+  readonly to?: number;
+  readonly delayMs?: number;
+  /** Where it is in the window. */
+  readonly box: DOMRect;
+}
+
 interface StageHost {
   /** It takes their place. */
   readonly lanes: HTMLElement;
@@ -172,7 +181,7 @@ interface StageHost {
     pause(): void;
     until(holds: () => boolean, forNs: number): Promise<void>;
   } | null;
-  readonly actOn: (lane: number, atNs: number, to?: number, delayMs?: number) => void;
+  readonly actOn: (pointed: Pointed, atNs: number) => void;
   /** The address that leads to this run; null if there is none. */
   readonly address: () => Promise<URL | null>;
 }
@@ -452,8 +461,9 @@ export class Stage {
   /** False if that is no machine. */
   private actOn(target: EventTarget | null): boolean {
     const lane = target instanceof SVGElement ? target.dataset['lane'] : undefined;
-    if (lane !== undefined) this.host.actOn(Number(lane), this.actsAtNs);
-    return lane !== undefined;
+    if (lane === undefined) return false;
+    this.host.actOn({ lane: Number(lane), box: (target as Element).getBoundingClientRect() }, this.actsAtNs);
+    return true;
   }
 
   private get actsAtNs(): number {
@@ -483,7 +493,8 @@ export class Stage {
     on('pointercancel', () => pulling.abort());
     on('pointerup', (now) => {
       pulling.abort();
-      this.host.actOn(Number(from), this.actsAtNs, Number(to), delayMs(now));
+      const box = new DOMRect(now.clientX, now.clientY);
+      this.host.actOn({ lane: Number(from), to: Number(to), delayMs: delayMs(now), box }, this.actsAtNs);
     });
   }
 

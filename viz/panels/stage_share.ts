@@ -112,9 +112,14 @@ function files(film: Film, status: HTMLElement): HTMLElement[] {
     return button(kind, t`Save as ${kind}`, () => void save());
   };
   const toNs = Math.min(film.endNs, film.atNs + usualClipNs);
-  const [from, to] = [toNs > film.atNs ? film.atNs : Math.max(0, toNs - usualClipNs), toNs].map((ns) =>
-    h('input', { type: 'number', min: 0, step: 'any', value: Math.ceil(ns / 1e6) / 1000 }),
-  ) as [HTMLInputElement, HTMLInputElement];
+  // Of a live run only the next few milliseconds are there: its clip is of what has just been seen.
+  const [from, to] = [
+    toNs - film.atNs > usualClipNs / 10 ? film.atNs : Math.max(0, toNs - usualClipNs),
+    toNs,
+  ].map((ns) => h('input', { type: 'number', min: 0, step: 'any', value: Math.ceil(ns / 1e6) / 1000 })) as [
+    HTMLInputElement,
+    HTMLInputElement,
+  ];
   const clip = (): Promise<Blob> =>
     gifOf(film, framesOf(film, from.valueAsNumber * 1e9, to.valueAsNumber * 1e9), (done, of) => {
       if (!status.isConnected) throw new Error(t`the dialog was closed`);
