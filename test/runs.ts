@@ -4,13 +4,8 @@ const given = process.env['DETCD_RUNS'];
 /** Set by test/long/vitest.config.ts, which runs every file that imports this one. */
 export const isThorough = process.env['DETCD_THOROUGH'] === '1';
 
-/** `.ci/run` has time for a quarter. Small counts choose cases rather than repeat them, and stay whole. */
-const share = process.env['DETCD_PART'] === undefined ? 1 : 1 / 4;
-const wholeMax = 15;
-
 /** DETCD_RUNS, a number, goes before both. */
 export function runs(few: number, many: number): number {
   if (given !== undefined) return Number(given);
-  if (!isThorough) return few;
-  return many <= Math.max(few, wholeMax) ? many : Math.max(few, Math.ceil(many * share));
+  return isThorough ? many : few;
 }

@@ -10,7 +10,7 @@ it.each(multiraftStories)(
   (scenario) => {
     const infos = Array.from(
       { length: runs(1, 12) },
-      (_, i) => ownSystem.run({ scenario, seed: String(i + 1), durationMs: isThorough ? 12_000 : 3000 }).info,
+      (_, i) => ownSystem.run({ scenario, seed: String(i + 1), durationMs: runs(3000, 12_000) }).info,
     );
     expect(infos.flatMap(({ verdict }) => verdict.violations)).toEqual([]);
     const lost = infos

@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { zookeeperStories } from '../../scenarios/systems/zookeeper_stories.ts';
 import { ownSystem } from '../../sim/system/run.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
-import { isThorough, runs } from '../runs.ts';
+import { runs } from '../runs.ts';
 
-function run(name: string, seed: number, durationMs = isThorough ? 20_000 : 1000): RunInfo {
+function run(name: string, seed: number, durationMs = runs(1000, 20_000)): RunInfo {
   const scenario = zookeeperStories.find((story) => story.name === name);
   if (scenario === undefined) throw new Error(`no story ${name}`);
   return ownSystem.run({ scenario, seed: String(seed), durationMs }).info;
@@ -37,8 +37,7 @@ describe('what ZooKeeper does not promise is found, and told in words', () => {
   });
 
   it('sync before a read ends stale reads, nearly always', () => {
-    const tried = seeds(runs(1, 100));
-    const stale = tried.filter((seed) => lost(run('zookeeper-sync-reads', seed)) !== '');
-    expect(stale.length).toBeLessThanOrEqual(tried.length / 10);
+    const stale = seeds(runs(1, 100)).filter((seed) => lost(run('zookeeper-sync-reads', seed)) !== '');
+    expect(stale.length).toBeLessThanOrEqual(runs(0, 10));
   });
 });
