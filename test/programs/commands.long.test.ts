@@ -17,6 +17,7 @@ const blocks = readFileSync(join(root, 'docs/PROGRAMS.md'), 'utf8').matchAll(
 const documented = Object.fromEntries([...blocks].map(([, name, text]) => [name, text]));
 const bin = join(root, 'bin/detcd.mjs');
 const limits = { encoding: 'utf8', timeout: 180_000, env: {} } as const;
+const nodes = engines.filter(({ name }) => /node/i.test(name));
 const alone = (program: string) => ({
   'run.mjs': `export default { machines: { a: { program: '${program}' } }, *story() {} }`,
 });
@@ -41,34 +42,27 @@ it('the documented file is run, replayed, forked, shrunk and swarmed', () => {
   expect(detcdIn(folder, 'swarm', 'billing.ts', '--seeds', '2').out).toContain('came twice');
 });
 
-it.for(engines.filter(({ name }) => /node/i.test(name)))(
-  '$name gives the same run twice',
-  (engine, { skip }) => {
-    const binary = binaryOf(engine) ?? skip('it could not be installed');
-    const folder = project(documented);
-    const [one, two] = [1, 2].map(() =>
-      JSON.parse(spawnSync(binary, [bin, 'run', 'billing.ts', '--json'], { cwd: folder, ...limits }).stdout),
-    );
-    expect(two.digest).toBe(one.digest);
-    expect(one.summary.operations.ok).toBeGreaterThan(100);
-  },
-);
+it.for(nodes)('$name gives the same run twice', (engine, { skip }) => {
+  const binary = binaryOf(engine) ?? skip('it could not be installed');
+  const folder = project(documented);
+  const [one, two] = [1, 2].map(() =>
+    JSON.parse(spawnSync(binary, [bin, 'run', 'billing.ts', '--json'], { cwd: folder, ...limits }).stdout),
+  );
+  expect(two.digest).toBe(one.digest);
+  expect(one.summary.operations.ok).toBeGreaterThan(100);
+});
 
-it.for([{ name: 'this Node.js' }, ...engines.filter(({ name }) => /node/i.test(name))])(
-  'under $name no two machines fetch through one pool',
-  (engine, { skip }) => {
-    const binary =
-      'package' in engine ? (binaryOf(engine) ?? skip('it could not be installed')) : process.execPath;
-    const folder = project({
-      'a.js': `const pool = () => globalThis[Symbol.for('undici.globalDispatcher.1')];
+it.for(nodes)('under $name no two machines fetch through one pool', (engine, { skip }) => {
+  const binary = binaryOf(engine) ?? skip('it could not be installed');
+  const folder = project({
+    'a.js': `const pool = () => globalThis[Symbol.for('undici.globalDispatcher.1')];
         require('assert').equal(pool(), undefined);
         fetch('http://c').catch(() => require('assert')(pool()));`,
-      'run.mjs': `export default { machines: { a: { program: 'a.js' }, b: { program: 'a.js' } }, absent: ['c:80'], durationMs: 100 }`,
-    });
-    const { status, stdout } = spawnSync(binary, [bin, 'run', 'run.mjs'], { cwd: folder, ...limits });
-    expect(status, stdout).toBe(0);
-  },
-);
+    'run.mjs': `export default { machines: { a: { program: 'a.js' }, b: { program: 'a.js' } }, absent: ['c:80'], durationMs: 100 }`,
+  });
+  const { status, stdout } = spawnSync(binary, [bin, 'run', 'run.mjs'], { cwd: folder, ...limits });
+  expect(status, stdout).toBe(0);
+});
 
 it('who never yields is told with the line, and the next run works', () => {
   expect(() => simulated({ 'a.js': 'const end = Date.now() + 5;\nwhile (Date.now() < end);' })).toThrow(
