@@ -266,6 +266,10 @@ function spillTree(root: TreeNode, fillPercent: number, context: Spilling): numb
 /** Writes the node, and the nodes under it before it, to new pages: the old ones belong to states that may still be needed. */
 function spillNode(node: TreeNode, fillPercent: number, context: Spilling): WrittenNode[] {
   if (!node.leaf) spillChildren(node, fillPercent, context);
+  assert(
+    node.nodes.every((child) => child === null),
+    'a branch is written when all that has changed under it is',
+  );
   const { pageBytes } = context.pages;
   context.discard(node);
   return splitNode(node, pageBytes, fillPercent).map(({ start, end, bytes }) => {
