@@ -91,7 +91,7 @@ export class Calls {
       error: null,
     };
     this.calls.set(id, call);
-    observer?.onInvoke(id, request, by);
+    observer?.onInvoke(id, request, by, options);
     this.send(call);
     return id;
   }
@@ -424,7 +424,7 @@ export interface ClientPorts {
 /** Is called as a client's history happens, to record it. */
 export interface ClientObserver {
   /** Before the first attempt is sent. */
-  onInvoke(call: CallId, request: ClientRequest, by: Caller): void;
+  onInvoke(call: CallId, request: ClientRequest, by: Caller, options: CallOptions): void;
   onReturn(call: CallId, outcome: Outcome): void;
   onWatch(watch: WatchId, options: WatchOptions): void;
   /** A watch's stream was opened again, from this revision on; 0: from now on, for nothing had been heard. */

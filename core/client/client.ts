@@ -9,7 +9,7 @@ import type { NodeId, RequestId } from '../base/ids.ts';
 import { watchWindow } from '../limits.ts';
 import type { StreamId, Token } from '../ports.ts';
 import type { LeaseId } from '../store/mvcc/revision.ts';
-import type { CallOptions, Effect, Outcome } from './api.ts';
+import type { CallOptions, Effect, KeeperId, KeeperState, Outcome } from './api.ts';
 import {
   Balancer,
   type Balancing,
@@ -122,7 +122,7 @@ export class Client {
       case 'keep':
         return { done: true, answer: keepers.begin(effect.lease, effect.ttlSeconds) };
       case 'keeperState':
-        return { done: true, answer: keepers.state(effect.keeper) };
+        return { done: true, answer: this.keeperState(effect.keeper) };
       case 'keeperLost':
         return this.waitFor((wait) => keepers.lost(effect.keeper, effect.timeoutNs, wait));
       case 'keeperStop':
@@ -146,6 +146,10 @@ export class Client {
   /** Until when the lease certainly lasts, as far as this client knows. */
   keptUntilNs(lease: LeaseId): number {
     return this.keepers.keptUntilNs(lease);
+  }
+
+  keeperState(keeper: KeeperId): KeeperState {
+    return this.keepers.state(keeper);
   }
 
   /** No more renewals: leases that nobody revokes end when their time is up. */

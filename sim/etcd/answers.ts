@@ -7,13 +7,17 @@
  *     n2's backend has the leases 7 and 9, and it lists 7               broken: members tell what they hold
  *
  * A refusal that is not in the table here is not judged.
+ *
+ * Nor is a client wrong in any history if it gives up at once, or calls every outcome open. It is held against what it sent and heard (`Attempts`).
  */
-import { type ErrorResponse, errors } from '../../core/api/errors.ts';
+import { type ErrorResponse, errors, grpcCodes, outcomeOf } from '../../core/api/errors.ts';
 import type { RequestOp } from '../../core/api/kv.ts';
 import type { StatusResponse } from '../../core/api/maintenance.ts';
 import type { ClientRequest, ClientResponse } from '../../core/api/rpcs.ts';
 import { type ByteString, compareStrings, fromText, toText } from '../../core/base/bytes.ts';
-import { nsPerMs, nsPerSecond, v2TreeBytesMax } from '../../core/limits.ts';
+import type { RequestId } from '../../core/base/ids.ts';
+import type { KeeperState, Outcome } from '../../core/client/api.ts';
+import { clientRetryMs, nsPerMs, nsPerSecond, v2TreeBytesMax } from '../../core/limits.ts';
 import type { Random } from '../../core/ports.ts';
 import { growthBytes } from '../../core/server/apply.ts';
 import type { MemberConfig } from '../../core/server/config.ts';
@@ -35,6 +39,11 @@ export const answerGuarantees = {
     name: 'members tell what they hold',
     guarantee:
       'The leases, the members and the status that a member tells are those that it has (etcd API: LeaseLeases, MemberList, Status).',
+  },
+  attempts: {
+    name: 'clients ask again where they may',
+    guarantee:
+      'While it has time a client goes on to another member wherever that can do no harm, and nowhere else; it calls an outcome open exactly if a write may have been taken (etcd: clientv3, retry.go).',
   },
 } as const satisfies Record<string, Guarantee>;
 
@@ -204,6 +213,8 @@ export class Answers {
     ];
     const what = 'term, commit and applied index, leader, being a learner, and count of errors';
     this.onTold(config.id, what, told.join(', '), held.join(', '));
+    if (status.dbSizeInUse > status.dbSize)
+      this.onTold(config.id, 'bytes in use', `${status.dbSizeInUse}`, `${status.dbSize}`);
   }
 
   /** What it says it has done, it has. */
@@ -279,6 +290,12 @@ export class Answers {
     this.tell('neededRefusals', sentence, [member]);
   }
 
+  /** `wrong`: what `Attempts` says of a client's call. */
+  onCall(client: number, operation: number, wrong: string | null): void {
+    this.looked.attempts++;
+    if (wrong !== null) this.tell('attempts', `${this.nameOf(client)}, call ${operation}: ${wrong}`, []);
+  }
+
   onTold(member: number, what: string, told: string, held: string): void {
     this.looked.ownState++;
     if (told === held) return;
@@ -302,6 +319,79 @@ function knownMembers({ membership, ids }: MemberState): string[] {
     .map(({ id, name, isLearner, peerUrls, clientUrls }) =>
       memberText(ids.foreign(id), asSent(name), isLearner, [...peerUrls, ...clientUrls].map(asSent)),
     );
+}
+
+// --- what a client makes of answers
+
+/** By their names, and not by the client's own list. */
+const readKinds = /^(?:range|status|hash|hash_kv|lease_time_to_live|lease_leases|\w+_get|\w+_list)$/;
+
+function onlyReads(request: ClientRequest): boolean {
+  if (request.kind !== 'txn') return readKinds.test(request.kind);
+  return [...request.txn.success, ...request.txn.failure].every(({ kind }) => kind === 'range');
+}
+
+/** One call, by what went over the network. Its methods return what the client has done wrong, or null. */
+export class Attempts {
+  /** The one without an answer. */
+  underWay: RequestId | null = null;
+  private readonly request: ClientRequest;
+  private readonly callNs: number;
+  private readonly timeoutNs: number;
+  private readonly isFixed: boolean;
+  /** A member may have taken an earlier one. */
+  private isOpen = false;
+  /** Since when another member could be asked; Infinity: none is to be. */
+  private idleNs = Infinity;
+
+  /** `isFixed`: only one member is to be asked. */
+  constructor(request: ClientRequest, callNs: number, timeoutNs: number, isFixed: boolean) {
+    this.request = request;
+    this.callNs = callNs;
+    this.timeoutNs = timeoutNs;
+    this.isFixed = isFixed;
+  }
+
+  private get mayRepeat(): boolean {
+    const { kind } = this.request;
+    return !this.isOpen || onlyReads(this.request) || kind === 'lease_keep_alive' || kind === 'authenticate';
+  }
+
+  onSent(attempt: RequestId): string | null {
+    this.isOpen ||= this.underWay !== null;
+    this.underWay = attempt;
+    this.idleNs = Infinity;
+    return this.mayRepeat ? null : 'it is sent again, and may have had its effect';
+  }
+
+  /** Null: the connection was refused. */
+  onAnswer(response: ClientResponse | null, nowNs: number): void {
+    this.underWay = null;
+    if (response !== null) {
+      if (response.kind !== 'error') return;
+      this.isOpen ||= outcomeOf(response) === 'unknown';
+      if (response.code !== grpcCodes.UNAVAILABLE || response.message === errors.unhealthy.message) return;
+    }
+    if (this.mayRepeat && !this.isFixed) this.idleNs = nowNs;
+  }
+
+  /** It was a keeper's renewal, and this is what the keeper has made of it. */
+  onRenewed(ttlSeconds: number, keeper: KeeperState): string | null {
+    const isDeaf = keeper.kind === 'kept' && keeper.untilNs !== this.callNs + ttlSeconds * nsPerSecond;
+    return isDeaf ? 'its answer tells how long a lease lasts, and the client takes no notice' : null;
+  }
+
+  /** `signedInNs`: when the client was last busy getting a token, for which calls wait. */
+  onGivenUp(status: Outcome['status'], nowNs: number, signedInNs: number): string | null {
+    const isOpen = (this.isOpen || this.underWay !== null) && !onlyReads(this.request);
+    if (isOpen !== (status === 'unknown'))
+      return isOpen
+        ? 'it is said to have failed, and may have had its effect'
+        : 'it is said to be open, and has had no effect';
+    if (this.idleNs === Infinity || signedInNs >= this.idleNs) return null;
+    const isIdle = nowNs < this.callNs + this.timeoutNs || nowNs - this.idleNs > 2 * clientRetryMs * nsPerMs;
+    return isIdle ? 'it is given up, and there was time to ask another member' : null;
+  }
 }
 
 interface TokenHost {

@@ -76,7 +76,8 @@ export class Audit {
     const { index } = state.consistentIndex.position;
     const held = inventoryOf(state.lessor.list(), state.auth.records, state.alarms, config);
     this.onInventory(config.id, index, held, storedIn(state.backend, config));
-    const loose = looseEnd(state.auth.records, tokens) ?? wrongAccess(state.auth);
+    const loose =
+      looseEnd(state.auth.records, tokens) ?? wrongAccess(state.auth) ?? lostCompaction(state.store);
     if (loose !== null) this.tell('audited', `on ${this.nameOf(config.id)} ${loose}`, [config.id]);
     // Raft takes a snapshot's voters before the member has installed it.
     if (member.appliedIndex === member.commitIndex) this.lookAtMembers(member, state, config.id);
@@ -131,6 +132,14 @@ export class Audit {
       this.tell('audited', `${this.nameOf(member)}'s log is not in order: ${wrong}`, [member]);
   }
 
+  /** A snapshot and a defragmentation copy the batch, in which a compaction has just emptied whole pages. Readers go another way. */
+  lookAtBatch(member: number, backend: Backend): void {
+    const copied: string[] = [];
+    backend.hash((bucket, key) => bucket !== Buckets.key || copied.push(changeText(key)) > 0);
+    const name = this.nameOf(member);
+    this.compare(member, [`${name}'s backend`, changesIn(backend, true)], [`a copy of it`, copied]);
+  }
+
   /** A snapshot has taken the place of entries that may have ended any of its tokens. */
   onInstalled(member: number, tokens: number): void {
     if (tokens > 0)
@@ -177,6 +186,11 @@ function looseEnd({ users, roles }: AuthState, tokens: readonly TokenHolder[]): 
   }
   const stale = tokens.find(({ username, password }) => users.get(username)?.password !== password);
   return stale === undefined ? null : `a token of ${stale.username} has outlived his password`;
+}
+
+function lostCompaction({ compacting, compactRevision, finishedCompactRevision }: MvccStore): string | null {
+  if (compacting || finishedCompactRevision >= compactRevision) return null;
+  return `the compaction at revision ${compactRevision} is neither done nor planned`;
 }
 
 /** So many keys are tried of those at which permissions begin or end. */
@@ -256,12 +270,16 @@ function indexed(store: MvccStore): Inventory {
   return changes;
 }
 
-function changesIn(backend: Backend): Inventory {
+function changeText(key: ByteString): string {
+  const { main, sub } = parseRevisionKey(key).revision;
+  return `change ${main}.${sub}`;
+}
+
+function changesIn(backend: Backend, withDeletes = false): Inventory {
   const changes: string[] = [];
   const view = backend.read();
   view.visit(Buckets.key, emptyByteString, undefined, (key) => {
-    const { revision, tombstone } = parseRevisionKey(key);
-    if (!tombstone) changes.push(`change ${revision.main}.${revision.sub}`);
+    if (withDeletes || !parseRevisionKey(key).tombstone) changes.push(changeText(key));
     return true;
   });
   view.end();

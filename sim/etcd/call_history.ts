@@ -8,14 +8,25 @@ import type { Compare, PutRequest } from '../../core/api/kv.ts';
 import {
   type AuthRequest,
   type ClientRequest,
+  type ClientResponse,
   isRequestOp,
   type SuccessResponse,
 } from '../../core/api/rpcs.ts';
 import type { Event, WatchResponse } from '../../core/api/watch.ts';
 import { assert, fail } from '../../core/base/assert.ts';
 import { type ByteString, compareStrings, emptyByteString, fromText, toText } from '../../core/base/bytes.ts';
-import type { KeeperId, Outcome, WatchAnswer, WatchId, WatchOptions } from '../../core/client/api.ts';
+import type { RequestId } from '../../core/base/ids.ts';
+import type {
+  CallOptions,
+  KeeperId,
+  KeeperState,
+  Outcome,
+  WatchAnswer,
+  WatchId,
+  WatchOptions,
+} from '../../core/client/api.ts';
 import type { Caller, CallId, ClientObserver } from '../../core/client/calls.ts';
+import { nsPerMs } from '../../core/limits.ts';
 import { authRefusalOf, isAboutAuth } from '../checkers/auth.ts';
 import { requestJson, watchRequestJson } from '../checkers/history/call_json.ts';
 import { commandText, pairsText } from '../checkers/history/call_words.ts';
@@ -42,6 +53,7 @@ import {
 import type { Operation } from '../checkers/history/operation.ts';
 import { type KvInput, type KvOperation, toKvOperation } from '../checkers/history/registers.ts';
 import { Kind, operationKindNames, statusNames } from '../trace/kinds.ts';
+import { Attempts } from './answers.ts';
 import type { World } from './world.ts';
 
 /** A request that changes or shows keys or leases (of users and roles: `RecordedCall<AuthCall>`), and its answer. */
@@ -152,6 +164,7 @@ interface Open {
   readonly isText: boolean;
   /** An intervention made it, not the client's script. */
   readonly isByHand: boolean;
+  readonly attempts: Attempts;
 }
 
 /** Who called, and when. */
@@ -182,6 +195,11 @@ export class CallRecorder implements ClientObserver {
   private process: number;
   private readonly keepers = new Map<KeeperId, number>();
   private ownProcess = 0;
+  /** When it last got a new token by itself; Infinity while it does. */
+  private signedInNs = -Infinity;
+  /** The renewal of a keeper that is being answered now. */
+  private renewed: { readonly open: Open; readonly keeper: KeeperId; readonly ttlSeconds: number } | null =
+    null;
 
   /** `process` is who calls in the history, client `number` of the run. */
   constructor(world: World, history: CallHistory, number: number, process: number) {
@@ -202,6 +220,12 @@ export class CallRecorder implements ClientObserver {
     return this.watches.values();
   }
 
+  /** One of these that is not among the ids; undefined: there is none. */
+  watchBeside(ids: ReadonlySet<WatchId>): RecordedWatch | undefined {
+    for (const [id, record] of this.watches) if (!ids.has(id)) return record;
+    return undefined;
+  }
+
   /** The history's id of a call, and the trace row of its invocation. */
   placeOf(call: CallId): { readonly operation: number; readonly invokeEvent: number } {
     return this.open.get(call) ?? { operation: 0, invokeEvent: -1 };
@@ -209,7 +233,7 @@ export class CallRecorder implements ClientObserver {
 
   // --- calls
 
-  onInvoke(id: CallId, request: ClientRequest, by: Caller): void {
+  onInvoke(id: CallId, request: ClientRequest, by: Caller, options: CallOptions): void {
     const isText = by.kind === 'script' && this.isText;
     const { byHand } = this;
     this.isText = false;
@@ -221,6 +245,8 @@ export class CallRecorder implements ClientObserver {
       callNs: this.world.scheduler.nowNs,
       callSequence: this.history.nextSequence(),
     };
+    const timeoutNs = Math.round((options.timeoutMs ?? this.world.knob('clientTimeoutMs')) * nsPerMs);
+    if (by.kind === 'client') this.signedInNs = Infinity;
     this.open.set(id, {
       operation: moment.id,
       invokeEvent: this.traceInvoke(moment, byHand?.cause ?? -1, request, isText),
@@ -229,7 +255,31 @@ export class CallRecorder implements ClientObserver {
       signsInAs: request.kind === 'authenticate' ? request.authenticate : null,
       isText,
       isByHand: byHand !== null,
+      attempts: new Attempts(request, moment.callNs, timeoutNs, options.endpoint !== undefined),
     });
+  }
+
+  onSent(id: CallId, attempt: RequestId): void {
+    const open = this.open.get(id);
+    if (open !== undefined) this.judge(open, open.attempts.onSent(attempt));
+  }
+
+  /** Before the client hears of it. Null: the connection was refused. */
+  onAnswer(attempt: RequestId, response: ClientResponse | null): void {
+    for (const { attempts } of this.open.values())
+      if (attempts.underWay === attempt) attempts.onAnswer(response, this.world.scheduler.nowNs);
+  }
+
+  /** After the client has heard an answer. If that renewed a keeper's lease, the keeper has gone by it. */
+  onHeard(stateOf: (keeper: KeeperId) => KeeperState): void {
+    const { renewed } = this;
+    if (renewed === null) return;
+    this.renewed = null;
+    this.judge(renewed.open, renewed.open.attempts.onRenewed(renewed.ttlSeconds, stateOf(renewed.keeper)));
+  }
+
+  private judge({ operation }: Open, wrong: string | null): void {
+    this.world.invariants.answers.onCall(this.endpoint, operation, wrong);
   }
 
   /** Written out: with a spread each record would get a shape of its own when its time of return is set. */
@@ -294,8 +344,14 @@ export class CallRecorder implements ClientObserver {
     this.open.delete(id);
     const sequence = this.history.nextSequence();
     const { record } = open;
+    const { nowNs } = this.world.scheduler;
+    if (open.by.kind === 'client') this.signedInNs = nowNs;
+    if (outcome.status !== 'ok')
+      this.judge(open, open.attempts.onGivenUp(outcome.status, nowNs, this.signedInNs));
+    else if (open.by.kind === 'keeper' && outcome.response.kind === 'lease_keep_alive')
+      this.renewed = { open, keeper: open.by.keeper, ttlSeconds: outcome.response.lease_keep_alive.TTL };
     if (record !== null) {
-      record.returnNs = this.world.scheduler.nowNs;
+      record.returnNs = nowNs;
       record.returnSequence = sequence;
       record.outcome = outcome;
     }
@@ -332,6 +388,10 @@ export class CallRecorder implements ClientObserver {
     this.byHand = null;
     const opened = { kind: 'opened', ...watchRequestJson(request) };
     this.traceWatch(record, startRevisionOf(request), 0, opened, cause);
+  }
+
+  onWatchAsked(id: WatchId): void {
+    this.world.invariants.conduct.onWatchAsked(this.endpoint, this.watches.has(id));
   }
 
   onWatchResumed(id: WatchId, revision: number): void {

@@ -16,6 +16,7 @@ import {
   type KeeperId,
   type Outcome,
   type WatchAnswer,
+  type WatchId,
 } from '../../core/client/api.ts';
 import type { CallId, ClientPorts, WaitId } from '../../core/client/calls.ts';
 import { Client, type ClientOptions } from '../../core/client/client.ts';
@@ -128,6 +129,8 @@ export class ClientActor implements ClientPorts {
   private readonly hostileStreams = new Set<StreamId>();
   /** The last leases that it asked for there. */
   private leases: readonly bigint[] = [1n];
+  /** The stream of its process, and the watches that it has asked for there; none when it knows that the stream has ended. */
+  private stream = { id: -1, watches: new Set<WatchId>() };
   /** The newest revision that it heard of. */
   private revision = 1;
   /** When each renewal was asked for, and until when leases surely last by what was answered. */
@@ -182,6 +185,15 @@ export class ClientActor implements ClientPorts {
 
   get openWatches(): readonly RecordedWatch[] {
     return this.isGone ? [] : [...this.process.recorder.openWatches];
+  }
+
+  get lastStream(): StreamId {
+    return this.stream.id;
+  }
+
+  /** One of these that it has not asked for on its stream, or for which it has none. */
+  get unaskedWatch(): RecordedWatch | undefined {
+    return this.isGone ? undefined : this.process.recorder.watchBeside(this.stream.watches);
   }
 
   // --- the script
@@ -367,6 +379,7 @@ export class ClientActor implements ClientPorts {
   ): void {
     const { operation, invokeEvent } = this.process.recorder.placeOf(call);
     const { endpoint: client } = this;
+    this.process.recorder.onSent(call, attempt);
     if (request.kind === 'lease_keep_alive') {
       this.renewals.set(attempt, this.nowNs());
       this.nextRenewals.delete(request.lease_keep_alive.ID);
@@ -385,6 +398,12 @@ export class ClientActor implements ClientPorts {
   }
 
   sendStream(stream: StreamId, request: WatchRequest): void {
+    if (request.kind === 'create' && !this.hostileStreams.has(stream)) {
+      if (this.stream.id !== stream) this.stream = { id: stream, watches: new Set() };
+      const { watch_id: id = 0 } = request.create;
+      this.stream.watches.add(id);
+      this.process.recorder.onWatchAsked(id);
+    }
     this.transport.watches.toMember(stream, { kind: 'request', request });
   }
 
@@ -393,7 +412,12 @@ export class ClientActor implements ClientPorts {
   }
 
   closeStream(stream: StreamId): void {
+    this.ended(stream);
     this.transport.watches.toMember(stream, { kind: 'closed', reason: 'the client closed it' });
+  }
+
+  private ended(stream: StreamId): void {
+    if (this.stream.id === stream) this.stream.watches.clear();
   }
 
   timer(token: Token, life: number): void {
@@ -433,6 +457,7 @@ export class ClientActor implements ClientPorts {
   }
 
   private take({ stream, frame }: StreamEnvelope): void {
+    if (frame.kind === 'closed') this.ended(stream);
     if (this.hostileStreams.has(stream)) this.takeStream(stream, 1);
     else if (frame.kind === 'response') this.process.client.onStreamResponse(stream, frame.response);
     else if (frame.kind === 'closed') this.process.client.onStreamClosed(stream);
@@ -442,6 +467,7 @@ export class ClientActor implements ClientPorts {
     if (this.isDeaf || operation < this.firstOperation) return;
     if (response !== null && response.kind !== 'error')
       this.revision = Math.max(this.revision, revisionOf(response) ?? 0);
+    this.process.recorder.onAnswer(call, response);
     if (response === null) this.process.client.onRefused(call);
     else this.process.client.onResponse(call, response);
     if (response?.kind === 'lease_keep_alive') this.renewed(call, response.lease_keep_alive);
@@ -454,7 +480,9 @@ export class ClientActor implements ClientPorts {
     const surelyNs = Math.max(this.surelyNs.get(ID) ?? -Infinity, askedNs + TTL * nsPerSecond);
     this.surelyNs.set(ID, surelyNs);
     const { conduct } = this.world.invariants;
-    const untilNs = this.process.client.keptUntilNs(ID);
+    const { client, recorder } = this.process;
+    recorder.onHeard((keeper) => client.keeperState(keeper));
+    const untilNs = client.keptUntilNs(ID);
     conduct.onClaim(this.endpoint, ID, untilNs, surelyNs);
     // Then it was its keeper's question, and not one that had been given up.
     if (TTL > 0 && untilNs === askedNs + TTL * nsPerSecond)

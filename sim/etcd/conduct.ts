@@ -206,6 +206,14 @@ export class Conduct {
     this.tell('singleChanges', sentence, [leader]);
   }
 
+  /** A leader has put an empty entry in the place of a change of the members. Its client hears only that its time is over. */
+  onChangeDropped(leader: number, index: number, isNeeded: boolean): void {
+    this.looked.singleChanges++;
+    if (isNeeded) return;
+    const sentence = `${this.nameOf(leader)} drops a change of the members at entry ${index}, and none is under way`;
+    this.tell('singleChanges', sentence, [leader]);
+  }
+
   /** A leader hears that a follower holds its log up to `index`. */
   onAppendAnswer(leader: number, term: number, from: number, index: number): void {
     const { acknowledged } = this.confirmationsOf(leader, term);
@@ -484,6 +492,12 @@ export class Conduct {
     if (revision === nextRevision) return;
     const sentence = `${this.nameOf(client)} resumes watch ${watch} at revision ${revision}, and what it needs next is ${nextRevision}`;
     this.tell('resumedWatches', sentence, []);
+  }
+
+  /** A client asks a member for a watch. */
+  onWatchAsked(client: number, isOpen: boolean): void {
+    this.looked.resumedWatches++;
+    if (!isOpen) this.tell('resumedWatches', `${this.nameOf(client)} resumes a watch that is over`, []);
   }
 
   /** What a script gets of a watch, and what is next of all that came for it. */

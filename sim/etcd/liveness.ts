@@ -20,8 +20,6 @@ import { MessageType } from '../../core/raft/message.ts';
 import { snapDirectory, walDirectory } from '../../core/server/boot.ts';
 import type { MemberConfig } from '../../core/server/config.ts';
 import type { MemberState } from '../../core/server/state.ts';
-import { parseSnapDbName, parseSnapName } from '../../core/storage/snap/snapshotter.ts';
-import { parseSegmentName } from '../../core/storage/wal/record.ts';
 import { isExpired } from '../../core/store/lease/lease.ts';
 import { argument, Kind } from '../trace/kinds.ts';
 import { defaultDiskLatency, isFaultless } from '../world/disk/faults.ts';
@@ -303,6 +301,14 @@ const duties: readonly Duty[] = [
   { withinMs: 10_000, owed: (trouble) => (trouble.hasQuorum ? unrevoked(trouble, 0) : []) },
   { withinMs: 700, owed: (trouble) => unrevoked(trouble, trouble.calmFromNs) },
   {
+    withinMs: 300,
+    owed: ({ well, cluster }) =>
+      well
+        .filter(({ member }) => member?.role !== 'leader' && member?.state?.lessor.isPrimary === true)
+        .filter(({ disk }) => disk.busyUntilNs < cluster.world.scheduler.nowNs + lookEveryNs)
+        .map(({ number }) => `n${number} does not lead, and lets leases run out`),
+  },
+  {
     // Less than a lost read takes to be asked again.
     withinMs: 300,
     owed: (trouble) =>
@@ -345,6 +351,16 @@ const duties: readonly Duty[] = [
   // After a time in which a stream that broke is opened anew.
   { withinMs: 4000, owed: unnotified },
   {
+    // A client that is refused again and again is without a stream at most looks, but never at the same one.
+    withinMs: 500,
+    owed: ({ cluster }) =>
+      cluster.clients.flatMap(({ number, unaskedWatch, lastStream }) =>
+        unaskedWatch === undefined
+          ? []
+          : [`c${number} asks nobody for watch ${unaskedWatch.id} (its last stream: ${lastStream})`],
+      ),
+  },
+  {
     withinMs: 300,
     owed: ({ cluster }) =>
       cluster.clients
@@ -353,16 +369,19 @@ const duties: readonly Duty[] = [
   },
 ];
 
-/** Whatever goes wrong, who runs answers a request when its time is over. Only work on its own disk may take longer. */
+/** Whatever goes wrong, who runs answers a request when its time is over. Only work on its own disk may take longer, while that goes on. */
 function forgotten(
-  { number, serves, clock, config, openRequests, openV2Calls }: MemberProcess,
+  { number, serves, clock, config, disk, member, openRequests, openV2Calls }: MemberProcess,
   nowNs: number,
 ): string[] {
   if (!serves || !clock.isTrue) return [];
   const lateNs = nowNs - config.requestTimeoutMs * nsPerMs;
   for (const { cameNs, envelope } of openRequests.values()) {
     if (cameNs > lateNs) break;
-    if (envelope.request.kind !== 'compact' && envelope.request.kind !== 'defragment')
+    const { kind } = envelope.request;
+    const isAtWork =
+      kind === 'compact' ? member?.store?.compacting : kind === 'defragment' && disk.busyUntilNs > 0;
+    if (isAtWork !== true)
       return [`n${number} leaves call ${envelope.operation} unanswered, and its time is over`];
   }
   const [oldest] = openV2Calls.values();
@@ -418,7 +437,7 @@ function isPrompt(request: ClientRequest, { leaders: [leader] }: Trouble): boole
     );
     return left?.kind !== 'alive' || left.ttl > 0;
   }
-  return isAuthRequest(request) || /^(?:put|range|txn|delete_range|lease_)/.test(request.kind);
+  return isAuthRequest(request) || /^(?:put|range|txn|delete_range|lease_|authenticate)/.test(request.kind);
 }
 
 /** What was lost before is sent again, and given up, within this time. */
@@ -522,6 +541,11 @@ const choresEveryNs = 1000 * nsPerMs;
 /** For the work itself, and for what stood in the way between two looks. */
 const choreGraceMs = 4000;
 
+/** The last number in the name of a log file or snapshot. Not by core's own readers: a file that they overlook is what stays for ever. */
+function indexIn(name: string): number {
+  return Number.parseInt(name.slice(name.indexOf('-') + 1), 16);
+}
+
 const chores: readonly Chore[] = [
   {
     waitsMs: (config) => config.batchIntervalMs,
@@ -544,8 +568,7 @@ const chores: readonly Chore[] = [
       const files =
         snapshotIndex === 0 ? [] : disk.list(walDirectory).filter((name) => name.endsWith('.wal'));
       // A file is of no use when the next one, too, begins before the snapshot.
-      const isOld = (name: string): boolean =>
-        (parseSegmentName(name)?.firstIndex ?? Infinity) < snapshotIndex;
+      const isOld = (name: string): boolean => indexIn(name) < snapshotIndex;
       const isSpare = files.length > Math.max(1, config.walFilesKept) && files.slice(0, 2).every(isOld);
       return isSpare ? `keeps the log file ${files[0]}, which nothing needs` : null;
     },
@@ -554,7 +577,7 @@ const chores: readonly Chore[] = [
     waitsMs: (config) => config.purgeIntervalMs,
     undone({ disk, snapshotIndex, config }) {
       const files = disk.list(snapDirectory).filter((name) => name.endsWith('.snap'));
-      const isOld = (parseSnapName(files[0] ?? '')?.index ?? Infinity) < snapshotIndex;
+      const isOld = indexIn(files[0] ?? '') < snapshotIndex;
       const isSpare = files.length > config.snapshotFilesKept && isOld;
       return isSpare ? `keeps the snapshot ${files[0]}, which nothing needs` : null;
     },
@@ -563,7 +586,7 @@ const chores: readonly Chore[] = [
     waitsMs: (config) => config.purgeIntervalMs,
     undone({ disk, member }) {
       const isOld = (name: string): boolean =>
-        (parseSnapDbName(name) ?? Infinity) < (member?.appliedIndex ?? 0);
+        name.endsWith('.snap.db') && indexIn(name) < (member?.appliedIndex ?? 0);
       const old = disk.list(snapDirectory).find(isOld);
       return old === undefined ? null : `keeps the snapshot ${old}, which nothing needs`;
     },

@@ -97,6 +97,9 @@ export class Observation implements MemberObserver {
   private readonly process: WatchedProcess;
   private readonly seen: Seen = { role: 'follower', term: 0, leader: 0, vote: 0, commitIndex: 0 };
   private appendedIndex = 0;
+  /** What it had applied at its last append, and at the one before: raft knew of that much when it took what is appended next. */
+  private appliedAtAppend = 0;
+  private appliedBefore = 0;
   /** Indexes of the changes of the members in its log, ascending. */
   private changes: number[] = [];
   private snapshotsUnderWay = 0;
@@ -156,6 +159,7 @@ export class Observation implements MemberObserver {
     for (const entry of entries) {
       world.invariants.onAppend(process.number, entry.index, entry.term, before, entryHashes.of(entry));
       world.invariants.logs.onAppend(process.number, entry.index, entry.term);
+      if (entry.data.length === 0 && before === entry.term) this.onEmpty(entry);
       before = entry.term;
       bytes += entry.data.length;
       if (entry.type === EntryType.normal) continue;
@@ -164,6 +168,8 @@ export class Observation implements MemberObserver {
     }
     world.invariants.logs.onAppended(process.number);
     const { member } = process;
+    this.appliedBefore = this.appliedAtAppend;
+    this.appliedAtAppend = member?.appliedIndex ?? 0;
     const led = member?.role === 'leader' && member.term === first.term ? member.configuration : null;
     if (led !== null)
       world.invariants.conduct.onLeaderAppend(process.number, first.term, first.index, led.voters);
@@ -182,6 +188,15 @@ export class Observation implements MemberObserver {
     if (member?.role === 'leader' && member.term === term)
       this.world.invariants.conduct.onChange(number, index, this.changes.at(-1) ?? 0, member.appliedIndex);
     this.changes.push(index);
+  }
+
+  /** Not the first of its term. A new leader can't know whether its log ends with a change, so it drops all until it has applied that far. */
+  private onEmpty({ index, term, type }: Entry): void {
+    const { member, number } = this.process;
+    if (member?.role !== 'leader' || member.term !== term || type !== EntryType.normal) return;
+    const isNeeded =
+      (this.changes.at(-1) ?? 0) > this.appliedBefore || member.termAt(this.appliedBefore) !== term;
+    this.world.invariants.conduct.onChangeDropped(number, index, isNeeded);
   }
 
   /** It tells `to` to stand for election. */
@@ -507,6 +522,8 @@ export class Observation implements MemberObserver {
     if (isPlanned || state === null) return;
     const left = unreadableIn(state.backend, store.finishedCompactRevision);
     this.world.invariants.conduct.onCompacted(number, store.finishedCompactRevision, left);
+    if (rehearsedMoments.includes(this.counted('compaction')))
+      this.world.invariants.audit.lookAtBatch(number, state.backend);
   }
 
   private campaigns({ appliedIndex, commitIndex, role, configuration }: Member, term: number): void {

@@ -155,6 +155,7 @@ function conduct(
   told.onHanded(4, 1, wrong === 'handedOn' ? { kind: 'progress', revision: 7 } : null, null);
   told.onResumed(4, 1, wrong === 'resumedWatches' ? 6 : 7, 7);
   answers.onRefusal(member, 'put', 'corrupt cluster', wrong !== 'neededRefusals');
+  answers.onCall(4, 1, wrong === 'attempts' ? 'it is given up' : null);
   answers.onTold(member, 'leases', wrong === 'ownState' ? '7' : '7, 9', '7, 9');
   audit.onInstalled(member, wrong === 'audited' && term === 3 ? 1 : 0);
   const held = wrong === 'audited' && term !== 3 ? [] : ['lease 7'];
@@ -288,6 +289,7 @@ const mutants: Readonly<
   handedOn: one('conduct', (each) => [{ ...each, wrong: 'handedOn' }]),
   resumedWatches: one('conduct', (each) => [{ ...each, wrong: 'resumedWatches' }]),
   neededRefusals: one('conduct', (each) => [{ ...each, wrong: 'neededRefusals' }]),
+  attempts: one('conduct', (each) => [{ ...each, wrong: 'attempts' }]),
   ownState: one('conduct', (each) => [{ ...each, wrong: 'ownState' }]),
   uniqueProposals: one('conduct', (each) => [{ ...each, wrong: 'uniqueProposals' }]),
   leaseTimes: one('conduct', (each) => [{ ...each, wrong: 'leaseTimes' }]),

@@ -1,17 +1,19 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { errors } from '../../core/api/errors.ts';
+import { type ErrorResponse, errors } from '../../core/api/errors.ts';
 import type { RequestOp } from '../../core/api/kv.ts';
 import type { ClientRequest } from '../../core/api/rpcs.ts';
 import { type ByteString, emptyByteString, fromText } from '../../core/base/bytes.ts';
-import { nodeId } from '../../core/base/ids.ts';
+import { nodeId, requestId } from '../../core/base/ids.ts';
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
+import { Calls } from '../../core/client/calls.ts';
 import { Keepers } from '../../core/client/keepers.ts';
 import { Watches } from '../../core/client/watches.ts';
 import type { Disk } from '../../core/ports.ts';
 import { MemoryStorage } from '../../core/raft/log.ts';
 import { type Message, MessageType } from '../../core/raft/message.ts';
 import { RawNode } from '../../core/raft/node.ts';
-import { Versions } from '../../core/server/maintenance.ts';
+import { LeaseClock } from '../../core/server/leases.ts';
+import { MaintenanceRequests, Versions } from '../../core/server/maintenance.ts';
 import { Member } from '../../core/server/member.ts';
 import { RaftLoop } from '../../core/server/raft_loop.ts';
 import { ClientRequests } from '../../core/server/requests.ts';
@@ -25,10 +27,11 @@ import { PermissionCache } from '../../core/store/auth/permissions.ts';
 import { SimpleTokens } from '../../core/store/auth/tokens.ts';
 import { Lessor } from '../../core/store/lease/lessor.ts';
 import { TimeHeap } from '../../core/store/lease/time_heap.ts';
+import { MvccStore } from '../../core/store/mvcc/store.ts';
 import { RangeTree } from '../../core/store/watch/watchable_store.ts';
 import { WatchStream } from '../../core/store/watch/watch_stream.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
-import { BookedTokens } from '../../sim/etcd/answers.ts';
+import { Attempts, BookedTokens } from '../../sim/etcd/answers.ts';
 import { type OpenRun, openRun, runScenario } from '../../sim/etcd/run.ts';
 import { finale } from '../../sim/etcd/finale.ts';
 import type { Scenario } from '../../sim/etcd/scenario.ts';
@@ -334,6 +337,127 @@ describe('a mistake that has done no harm yet', () => {
     expect(sentence).toBe('ownState: n1 tells as its time to live 61, and has 60');
   });
 
+  describe('of a client whose member is down for a while', () => {
+    const bounced: Partial<Scenario> = {
+      *nemesis(story) {
+        yield* story.sleep(3000);
+        story.stop(1);
+        yield* story.sleep(500);
+        story.restart(1);
+      },
+      *workload(client) {
+        yield* client.sleep(2500);
+        yield* client.etcd.watch({ key: fromText('a') });
+        yield* writer(client);
+      },
+    };
+
+    it('is none if it asks again', () => expect(found(8, bounced)).toBe(''));
+
+    it('that does not ask again', () => {
+      vi.spyOn(Calls.prototype, 'onRetry').mockImplementation(nothing);
+      expect(found(8, bounced)).toMatch(/^attempts: c1, call \d+: it is given up, and there was time/);
+    });
+
+    it('that opens no new stream', () => {
+      vi.spyOn(Watches.prototype, 'onReopen').mockImplementation(nothing);
+      expect(found(8, bounced)).toMatch(/^duties: for 0.5 s c1 asks nobody for watch 1/);
+    });
+  });
+
+  it('a client that asks again for a watch that is over', () => {
+    const late: Partial<Scenario> = {
+      *nemesis(story) {
+        yield* story.sleep(3500);
+        story.stop(1);
+      },
+      *workload(client) {
+        const { etcd } = client;
+        yield* client.sleep(2500);
+        for (const value of 'abc') yield* client.put('a', value);
+        yield* etcd.call({ kind: 'compact', compact: { revision: 4 } });
+        for (const start_revision of [2, 4]) yield* etcd.watch({ key: fromText('a'), start_revision });
+        yield* client.sleep(5000);
+      },
+    };
+    expect(found(4, late)).toBe('');
+    const watches = Watches.prototype as unknown as { live(): unknown[] };
+    vi.spyOn(watches, 'live').mockImplementation(function (this: { watches: Map<number, unknown> }) {
+      return [...this.watches.values()];
+    });
+    expect(found(4, late)).toMatch(/^resumedWatches: c1 resumes a watch that is over/);
+  });
+
+  it('a leader that drops a change of the members for nothing', () => {
+    const adding: Partial<Scenario> = {
+      spares: 1,
+      *nemesis(story) {
+        yield* story.sleep(3000);
+        story.ask('addLearner', 2, 1);
+      },
+    };
+    expect(found(4, adding)).toBe('');
+    vi.spyOn(RawNode.prototype, 'proposeConfChange').mockImplementation(function (this: RawNode) {
+      return this.propose(new Uint8Array());
+    });
+    expect(found(4, adding)).toMatch(/^singleChanges: n1 drops a change of the members at entry \d+/);
+  });
+
+  it('a deposed leader that goes on measuring leases', () => {
+    const handedOver: Partial<Scenario> = {
+      members: 3,
+      *nemesis(story) {
+        const leader = yield* story.untilLeader();
+        yield* story.sleep(500);
+        story.ask('moveLeader', story.followers()[0] ?? 0, leader);
+      },
+    };
+    expect(found(4, handedOver)).toBe('');
+    vi.spyOn(LeaseClock.prototype, 'demote').mockImplementation(nothing);
+    expect(found(4, handedOver)).toMatch(/^duties: for 0.3 s n\d does not lead, and lets leases run out/);
+  });
+
+  it('a sign-in that is left lying', () => {
+    const signIn = asking({
+      kind: 'authenticate',
+      authenticate: { name: fromText('a'), password: fromText('b') },
+    });
+    expect(found(5, signIn)).toBe('');
+    vi.spyOn(requests, 'route').mockImplementation(nothing);
+    expect(found(5, signIn)).toMatch(/^duties: for 0.3 s n1 leaves the authenticate of call/);
+  });
+
+  it('a defragmentation that is done, and never answered', () => {
+    const defragment = asking({ kind: 'defragment', defragment: {} });
+    expect(found(12, defragment)).toBe('');
+    vi.spyOn(MaintenanceRequests.prototype, 'onSynced').mockImplementation(nothing);
+    expect(found(12, defragment)).toMatch(
+      /^duties: for 0.5 s n1 leaves call \d+ unanswered, and its time is over/,
+    );
+  });
+
+  it('more bytes in use than there are', () => {
+    vi.spyOn(Backend.prototype, 'sizeInUseBytes', 'get').mockReturnValue(1e9);
+    expect(found(3, asking({ kind: 'status', status: {} }))).toMatch(
+      /^ownState: n1 tells as its bytes in use/,
+    );
+  });
+
+  it('a copy of the backend that lacks what a compaction has left, and a compaction that is forgotten', () => {
+    const compacting: Partial<Scenario> = {
+      *workload(client) {
+        yield* client.sleep(2500);
+        for (const value of 'abc') yield* client.put('a', value);
+        yield* client.etcd.call({ kind: 'compact', compact: { revision: 3 } });
+      },
+    };
+    expect(found(3, compacting)).toBe('');
+    vi.spyOn(Backend.prototype, 'hash').mockReturnValue(0);
+    expect(found(3, compacting)).toBe("audited: n1's backend has change 3.0, and a copy of it has not");
+    vi.spyOn(MvccStore.prototype, 'compacting', 'get').mockReturnValue(false);
+    expect(found(4, compacting)).toMatch(/^audited: on n1 the compaction at revision 3 is neither done nor/);
+  });
+
   it('a client that keeps a lease, and does not renew it', () => {
     const workload: Scenario['workload'] = function* ({ etcd }) {
       yield* etcd.sleep(3000);
@@ -344,6 +468,8 @@ describe('a mistake that has done no harm yet', () => {
     expect(found(6, { workload })).toBe('');
     vi.spyOn(Keepers.prototype, 'onRenew').mockImplementation(nothing);
     expect(found(6, { workload })).toBe('duties: for 0.7 s c1 keeps lease 7, and does not renew it');
+    vi.spyOn(Keepers.prototype, 'onOutcome').mockImplementation(nothing);
+    expect(found(6, { workload })).toMatch(/^attempts: c1, call \d+: .* the client takes no notice/);
   });
 
   it('a watch that has asked for progress, and is told of none', () => {
@@ -541,5 +667,40 @@ describe('a mistake that has done no harm yet', () => {
     vi.spyOn(SimpleTokens.prototype, 'info').mockReturnValue(null);
     for (const second of [8, 9]) tokens.info(fromText('t.9'), 1, second * nsPerSecond);
     expect(isOver).toEqual([false, true]);
+  });
+});
+
+describe('a call, by its attempts', () => {
+  const key = fromText('a');
+  const put: ClientRequest = { kind: 'put', put: { key, value: key } };
+  const get: ClientRequest = { kind: 'range', range: { key } };
+
+  /** Its one attempt was refused after 1 s of its 2. */
+  function refused(request: ClientRequest, error: ErrorResponse, isFixed = false): Attempts {
+    const attempts = new Attempts(request, 0, 2 * nsPerSecond, isFixed);
+    attempts.onSent(requestId(1));
+    attempts.onAnswer(error, nsPerSecond);
+    return attempts;
+  }
+
+  it('is sent again only where that can do no harm', () => {
+    expect(refused(put, errors.timeout).onSent(requestId(2))).toMatch(/may have had its effect/);
+    expect(refused(put, errors.noLeader).onSent(requestId(2))).toBe(null);
+    expect(refused(get, errors.timeout).onSent(requestId(2))).toBe(null);
+  });
+
+  it.each([
+    [put, errors.timeout, 'unknown', null],
+    [put, errors.timeout, 'fail', 'it is said to have failed, and may have had its effect'],
+    [put, errors.leaseNotFound, 'fail', null],
+    [put, errors.noLeader, 'fail', 'it is given up, and there was time to ask another member'],
+    [get, errors.timeout, 'unknown', 'it is said to be open, and has had no effect'],
+  ] as const)('is given up as what it is: %#', (request, error, status, wrong) => {
+    expect(refused(request, error).onGivenUp(status, nsPerSecond, -Infinity)).toBe(wrong);
+  });
+
+  it('need not go on if it is for one member, or waits for a token', () => {
+    expect(refused(put, errors.noLeader, true).onGivenUp('fail', nsPerSecond, -Infinity)).toBe(null);
+    expect(refused(put, errors.noLeader).onGivenUp('fail', nsPerSecond, Infinity)).toBe(null);
   });
 });
