@@ -56,7 +56,12 @@ const rootsAlone: readonly ClientRequest[] = [
   { kind: 'lease_leases', lease_leases: {} },
   ...guardedKeys.flatMap((key): ClientRequest[] => {
     const put = { kind: 'put', put: { key: bytes(key), value: rootsKey, lease: rootsLease } } as const;
-    return [put, { kind: 'txn', txn: always([put]) }];
+    // He may have its first key, and no role has the rest.
+    const span = { key: bytes(key), range_end: bytes(`${key}z`) };
+    const removal = { kind: 'delete_range', delete_range: span } as const;
+    const compare = [{ target: 'VERSION', result: 'EQUAL', version: 0, ...span }] as const;
+    const txns = [always([put]), always([removal]), { ...always([]), compare }];
+    return [put, removal, ...txns.map((txn) => ({ kind: 'txn', txn }) as const)];
   }),
   { kind: 'alarm', alarm: { action: 'DEACTIVATE', memberID: 1n, alarm: 'NOSPACE' } },
   { kind: 'defragment', defragment: {} },

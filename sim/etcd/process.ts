@@ -352,6 +352,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     if (message.type === MessageType.snap)
       this.toldCommit = Math.max(this.toldCommit, message.snapshot.metadata.index);
     this.handle(Input.snapshot, cause, 0, arrived);
+    this.world.onMoment('snapshotCame', this.number);
   }
 
   snapshotSent(to: number, incarnation: number, delivered: boolean): void {

@@ -9,8 +9,9 @@
  * replay plays the record and draws nothing. Stories that promise something which holds only while nobody disturbs them say so (`calm`).
  */
 import { nsPerMs } from '../../core/limits.ts';
+import { snapDirectory } from '../../core/server/boot.ts';
 import { failpointSites } from '../../core/server/config.ts';
-import type { Story } from '../faults/story.ts';
+import { type Story, usualDisk } from '../faults/story.ts';
 import type { CrashMode } from '../world/disk/faults.ts';
 import type { RandomStream } from '../world/random.ts';
 import type { Script } from '../world/script.ts';
@@ -29,6 +30,8 @@ export type Moment =
   | 'change'
   | 'snapshotSaved'
   | 'snapshotSent'
+  /** A snapshot has come to it, and is not on its disk yet. */
+  | 'snapshotCame'
   | 'snapshotInstalled'
   | 'alarm'
   /** It has told a client of its new lease. */
@@ -99,6 +102,15 @@ const ambushes: readonly Ambush[] = [
     // With this number it spares the runs that the documents show.
     stream: 'overtaken 215',
   },
+  {
+    moment: 'snapshotSaved',
+    strike: slowBackend,
+    percent: 40,
+    skipMax: 8,
+    withinMs: 500,
+    stream: 'slow backend',
+  },
+  { moment: 'snapshotCame', strike: newTerm, percent: 50, skipMax: 2, withinMs: 10, stream: 'new term' },
 ];
 
 /** Failpoints are armed in so many runs of a hundred; of one member, so many of them at most. */
@@ -308,13 +320,39 @@ function* failedTransfers(story: Story): Script {
 }
 
 /** It runs on, and misses so much that a snapshot takes the place of all that it has in memory. */
-function* missesMuch(story: Story, member: number): Script {
-  story.isolate(member);
+function* missesMuch(story: Story, member: number, ...also: readonly number[]): Script {
+  for (const each of [member, ...also]) story.isolate(each);
   yield* story.sleepBetween(500, 3000);
   const leader = yield* story.untilLeader(4000, member);
   if (leader !== 0) story.flood(leader, 250);
   yield* story.sleepBetween(200, 500);
-  mend(story, member);
+  for (const each of [member, ...also]) mend(story, each);
+}
+
+/**
+ * A sync of its backend takes seconds while its log goes on (etcd: --wal-dir on a disk of its own). Its next snapshot, compactions and commits pile up
+ * behind that, and then its power fails, or the leader's snapshot takes the place of all. Where a quorum is left, another one needs it at the same time.
+ */
+function* slowBackend(story: Story, member: number): Script {
+  story.slowDisk(member, { syncMinMs: 4000, syncMeanMs: 100, under: snapDirectory });
+  const leader = story.leader();
+  if (leader !== 0) story.flood(leader, 250);
+  yield* story.sleep(300);
+  story.slowDisk(member, usualDisk);
+  const also = story.members.length < 5 ? [] : story.some(1, story.others(member, leader));
+  if (story.random.chance(3, 4)) return yield* missesMuch(story, member, ...also);
+  yield* story.sleepBetween(0, 4000);
+  yield* powerLosses(story, member);
+}
+
+/** Its disk stands still in the midst of its work, and goes on when it has heard of the next term. */
+function* newTerm(story: Story, member: number): Script {
+  const leader = story.leader();
+  const [heir] = story.some(1, story.others(member, leader));
+  if (leader === 0 || heir === undefined || !story.stallDisk(member)) return;
+  story.ask('moveLeader', heir, leader);
+  yield* story.sleepBetween(20, 500);
+  story.releaseDisk(member);
 }
 
 /** Its watchers go on elsewhere, from the midst of what they were being told. */

@@ -30,6 +30,7 @@ import {
   type Nemesis,
   ns,
   oneOf,
+  optional,
   withoutOne,
 } from './fault.ts';
 
@@ -42,12 +43,19 @@ function rotOf(place: string): DamageKind {
   return checked ? 'bitRot' : 'stateRot';
 }
 
-const disk = fault('disk', { member: aMember, syncMinNs: ns, syncMeanNs: ns, lyingSync: boolean })({
-  does: "sets a member's fsync latency (minimum plus exponential); with `lyingSync` its fsync also lies, until `diskFaults` ends that",
+const disk = fault('disk', {
+  member: aMember,
+  syncMinNs: ns,
+  syncMeanNs: ns,
+  lyingSync: boolean,
+  under: optional(aText),
+})({
+  does: "sets a member's fsync latency (minimum plus exponential), with `under` only for that folder; with `lyingSync` its fsync also lies, until `diskFaults` ends that",
   harms: (_, action) => (action.lyingSync ? { kinds: ['lyingSync'], members: [action.member] } : null),
   act: (world, action, cause) =>
     world.changeDisk(action.member, cause, (changed) => {
-      changed.latency = { syncMinNs: action.syncMinNs, syncMeanNs: action.syncMeanNs };
+      const { syncMinNs, syncMeanNs, under } = action;
+      changed.latency = { syncMinNs, syncMeanNs, ...(under === undefined ? {} : { under }) };
       if (action.lyingSync) changed.faults.lyingSync = true;
     }),
   restoresMachine({ number, disk: { latency } }) {
@@ -57,7 +65,7 @@ const disk = fault('disk', { member: aMember, syncMinNs: ns, syncMeanNs: ns, lyi
       : [{ kind: 'disk', member: number, ...defaultDiskLatency, lyingSync: false }];
   },
   sentence: (action, nameOf) =>
-    `fsync of ${nameOf(action.member)} takes from ${milliseconds(action.syncMinNs)}, on average ${milliseconds(
+    `fsync of ${nameOf(action.member) + (action.under === undefined ? '' : ` (${action.under})`)} takes from ${milliseconds(action.syncMinNs)}, on average ${milliseconds(
       action.syncMinNs + action.syncMeanNs,
     )}${action.lyingSync ? ', and lies' : ''}`,
   flag(actions) {
@@ -75,15 +83,19 @@ const disk = fault('disk', { member: aMember, syncMinNs: ns, syncMeanNs: ns, lyi
     ];
   },
   line(action) {
-    const change = `{ syncMinMs: ${action.syncMinNs / nsPerMs}, syncMeanMs: ${action.syncMeanNs / nsPerMs} }`;
+    const [min, mean, { under }] = [action.syncMinNs / nsPerMs, action.syncMeanNs / nsPerMs, action];
+    const change =
+      under === undefined
+        ? `{ syncMinMs: ${min}, syncMeanMs: ${mean} }`
+        : `{ syncMinMs: ${min}, syncMeanMs: ${mean}, under: ${JSON.stringify(under)} }`;
     return action.lyingSync ? null : `slowDisk(${action.member}, ${change})`;
   },
   verbs: {
-    /** Changes a member's fsync latency in ms from now on. */
+    /** Changes a member's fsync latency in ms from now on; with `under` that of the files in this folder, and the others' is as usual. */
     slowDisk(
       this: Nemesis,
       member: number,
-      change: { readonly syncMinMs: number; readonly syncMeanMs: number },
+      change: { readonly syncMinMs: number; readonly syncMeanMs: number; readonly under?: string },
     ): void {
       this.intervene({
         kind: 'disk',
@@ -91,6 +103,7 @@ const disk = fault('disk', { member: aMember, syncMinNs: ns, syncMeanNs: ns, lyi
         syncMinNs: Math.round(change.syncMinMs * nsPerMs),
         syncMeanNs: Math.round(change.syncMeanMs * nsPerMs),
         lyingSync: false,
+        ...(change.under === undefined ? {} : { under: change.under }),
       });
     },
   },

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { runScenario } from '../../sim/etcd/run.ts';
+import type { Intervention } from '../../sim/faults/intervention.ts';
 import { expectSameAgain, troubled } from './one_trouble.ts';
 
 it('faults follow what members do, from the seed, and are replayed as every other fault is', () => {
@@ -22,4 +23,18 @@ it('in some runs the end of what a follower is writing is replaced', () => {
       line.startsWith('truncate the unstable entries'),
     );
   expect(Array.from({ length: 30 }, (_, at) => at + 1).some(isReplaced)).toBe(true);
+});
+
+it.each([
+  [
+    'a backend that syncs slowly',
+    (each: Intervention) => each.kind === 'disk' && each.under === 'member/snap',
+  ],
+  ['a new term', (each: Intervention) => each.kind === 'diskStall'],
+])('in some runs snapshots meet %s', (_, isIt) => {
+  const member = { snapshotCount: 20, catchUpEntries: 1 };
+  const calm = troubled(function* () {}, { durationMs: 8000, clients: 1, member, strikes: true });
+  const isStruck = (seed: number): boolean =>
+    runScenario({ scenario: calm, seed: String(seed) }).info.interventions.some(isIt);
+  expect(Array.from({ length: 30 }, (_, at) => at + 1).some(isStruck)).toBe(true);
 });

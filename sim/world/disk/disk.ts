@@ -21,7 +21,7 @@ import {
   type Token,
 } from '../../../core/ports.ts';
 import type { RandomStream } from '../random.ts';
-import { type CrashMode, type DiskLatency, isUnder, noDiskFaults } from './faults.ts';
+import { type CrashMode, defaultDiskLatency, type DiskLatency, isUnder, noDiskFaults } from './faults.ts';
 import {
   copyChange,
   type CopyNode,
@@ -166,7 +166,8 @@ export class VirtualDisk implements Disk {
   }
 
   private submit(sync: PendingSync): void {
-    const { syncMinNs, syncMeanNs } = this.latency;
+    const { latency } = this;
+    const { syncMinNs, syncMeanNs } = isUnder(sync.path, latency.under ?? '') ? latency : defaultDiskLatency;
     const bytes = rangesBytes(sync.ranges);
     const moveNs = bytes === 0 ? 0 : Math.ceil((bytes * nsPerSecond) / this.faults.bytesPerSecond);
     const aloneNs = this.host.nowNs() + syncMinNs + this.random.exponential(syncMeanNs) + moveNs;

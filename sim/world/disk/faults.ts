@@ -25,6 +25,8 @@ import { assert } from '../../../core/base/assert.ts';
 export interface DiskLatency {
   readonly syncMinNs: number;
   readonly syncMeanNs: number;
+  /** Only of the files in this folder, as if it were a disk of its own; the others take the default's time. */
+  readonly under?: string;
 }
 
 /** An SSD's fsync: 0.3 ms and up, 2 ms on average. */

@@ -17,6 +17,17 @@ describe('latency', () => {
     expect(bench.completeAll().map(({ token }) => token)).toEqual(Array.from({ length: 50 }, (_, i) => i));
   });
 
+  it('can be that of one folder, whose syncs the others overtake', () => {
+    const bench = new DiskBench();
+    bench.disk.latency = { syncMinNs: 1e12, syncMeanNs: 0, under: 'slow' };
+    bench.disk.makeDirectory('slow');
+    for (const path of ['slow/a', 'slower']) {
+      bench.write(path, 0, 'x');
+      bench.disk.sync(path, 1);
+    }
+    expect(bench.host.scheduled.map(({ atNs }) => atNs >= 1e12)).toEqual([true, false]);
+  });
+
   it('does not wait after a crash for what was under way before it', () => {
     const bench = new DiskBench();
     bench.disk.latency = { syncMinNs: 1e12, syncMeanNs: 0 };
