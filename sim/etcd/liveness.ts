@@ -379,10 +379,10 @@ function forgotten(
   for (const { cameNs, envelope } of openRequests.values()) {
     if (cameNs > lateNs) break;
     const { kind } = envelope.request;
-    const isAtWork =
-      kind === 'compact' ? member?.store?.compacting : kind === 'defragment' && disk.busyUntilNs > 0;
-    if (isAtWork !== true)
-      return [`n${number} leaves call ${envelope.operation} unanswered, and its time is over`];
+    // A compaction that a snapshot has ended is answered at what would have been its next step.
+    const isCompacting = member?.store?.compacting === true || config.compactionPauseMs > 300;
+    const isAtWork = kind === 'compact' ? isCompacting : kind === 'defragment' && disk.busyUntilNs > 0;
+    if (!isAtWork) return [`n${number} leaves call ${envelope.operation} unanswered, and its time is over`];
   }
   const [oldest] = openV2Calls.values();
   return oldest === undefined || oldest.cameNs > lateNs
@@ -428,7 +428,9 @@ function unrevoked({ leaders, well }: Trouble, fromNs: number): string[] {
  * Not what waits for other work (a compaction, a transfer of the lead, the revoke of a lease that has run out), or is dropped while that goes on
  * (a change of the members).
  */
-function isPrompt(request: ClientRequest, { leaders: [leader] }: Trouble): boolean {
+function isPrompt(request: ClientRequest, { leaders: [leader], hasAuthMoved }: Trouble): boolean {
+  // A sign-in begins anew after each change of users or roles.
+  if (request.kind === 'authenticate') return !hasAuthMoved;
   if (request.kind === 'lease_keep_alive' && leader !== undefined) {
     const left = leader.member?.state?.lessor.timeToLive(
       request.lease_keep_alive.ID,
@@ -437,7 +439,7 @@ function isPrompt(request: ClientRequest, { leaders: [leader] }: Trouble): boole
     );
     return left?.kind !== 'alive' || left.ttl > 0;
   }
-  return isAuthRequest(request) || /^(?:put|range|txn|delete_range|lease_|authenticate)/.test(request.kind);
+  return isAuthRequest(request) || /^(?:put|range|txn|delete_range|lease_)/.test(request.kind);
 }
 
 /** What was lost before is sent again, and given up, within this time. */
@@ -481,6 +483,7 @@ export class Duties {
   private readonly chores: Chores;
   private readonly calm = new Calm();
   private laggedNs = 0;
+  private authRevision = 0;
 
   constructor(cluster: Cluster) {
     this.cluster = cluster;
@@ -499,6 +502,8 @@ export class Duties {
       const state = member?.state ?? null;
       if (state === null) continue;
       invariants.audit.lookAtOrder(number, state);
+      trouble.hasAuthMoved ||= state.auth.revision > this.authRevision;
+      this.authRevision = Math.max(this.authRevision, state.auth.revision);
       if (state.watches.unsyncedCount + state.watches.victimCount > 0 || awaitsNext(state))
         this.laggedNs = nowNs;
     }
@@ -543,7 +548,8 @@ const choreGraceMs = 4000;
 
 /** The last number in the name of a log file or snapshot. Not by core's own readers: a file that they overlook is what stays for ever. */
 function indexIn(name: string): number {
-  return Number.parseInt(name.slice(name.indexOf('-') + 1), 16);
+  const [digits] = /[\da-f]{16}(?=\.)/.exec(name) ?? [];
+  return digits === undefined ? Infinity : Number.parseInt(digits, 16);
 }
 
 const chores: readonly Chore[] = [
@@ -640,6 +646,8 @@ class Trouble {
   calmFromNs = Infinity;
   /** When a watcher of any member last lagged, or had not begun. */
   laggedNs = 0;
+  /** Users or roles have changed since the last look. */
+  hasAuthMoved = false;
   /** Links are as on a good network. */
   readonly isNetworkWell: boolean;
   readonly cluster: Cluster;

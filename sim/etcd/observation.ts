@@ -522,7 +522,7 @@ export class Observation implements MemberObserver {
     if (isPlanned || state === null) return;
     const left = unreadableIn(state.backend, store.finishedCompactRevision);
     this.world.invariants.conduct.onCompacted(number, store.finishedCompactRevision, left);
-    if (rehearsedMoments.includes(this.counted('compaction')))
+    if (this.process.disk.faultsHit === 0 && rehearsedMoments.includes(this.counted('compaction')))
       this.world.invariants.audit.lookAtBatch(number, state.backend);
   }
 

@@ -43,12 +43,20 @@ function rotOf(place: string): DamageKind {
   return checked ? 'bitRot' : 'stateRot';
 }
 
+/** As a disk names it; any other spelling would hold no file. */
+const aFolder: Field<string> = {
+  expects: (value) =>
+    typeof value === 'string' && value.split('/').every((part) => !['', '.', '..'].includes(part))
+      ? null
+      : `a folder such as "${logFolder}"`,
+};
+
 const disk = fault('disk', {
   member: aMember,
   syncMinNs: ns,
   syncMeanNs: ns,
   lyingSync: boolean,
-  under: optional(aText),
+  under: optional(aFolder),
 })({
   does: "sets a member's fsync latency (minimum plus exponential), with `under` only for that folder; with `lyingSync` its fsync also lies, until `diskFaults` ends that",
   harms: (_, action) => (action.lyingSync ? { kinds: ['lyingSync'], members: [action.member] } : null),

@@ -24,6 +24,7 @@ import { Freelist } from '../../core/storage/backend/database.ts';
 import { Snapshotter } from '../../core/storage/snap/snapshotter.ts';
 import { Wal } from '../../core/storage/wal/wal.ts';
 import { PermissionCache } from '../../core/store/auth/permissions.ts';
+import { AuthStore } from '../../core/store/auth/store.ts';
 import { SimpleTokens } from '../../core/store/auth/tokens.ts';
 import { Lessor } from '../../core/store/lease/lessor.ts';
 import { TimeHeap } from '../../core/store/lease/time_heap.ts';
@@ -425,6 +426,10 @@ describe('a mistake that has done no harm yet', () => {
     expect(found(5, signIn)).toBe('');
     vi.spyOn(requests, 'route').mockImplementation(nothing);
     expect(found(5, signIn)).toMatch(/^duties: for 0.3 s n1 leaves the authenticate of call/);
+    // It would begin anew each time.
+    let revision = 0;
+    vi.spyOn(AuthStore.prototype, 'revision', 'get').mockImplementation(() => ++revision);
+    expect(found(5, signIn)).toBe('');
   });
 
   it('a defragmentation that is done, and never answered', () => {

@@ -31,10 +31,18 @@ it.each([
     (each: Intervention) => each.kind === 'disk' && each.under === 'member/snap',
   ],
   ['a new term', (each: Intervention) => each.kind === 'diskStall'],
-])('in some runs snapshots meet %s', (_, isIt) => {
+])('in some runs snapshots meet %s', (_what, isIt) => {
   const member = { snapshotCount: 20, catchUpEntries: 1 };
   const calm = troubled(function* () {}, { durationMs: 8000, clients: 1, member, strikes: true });
   const isStruck = (seed: number): boolean =>
     runScenario({ scenario: calm, seed: String(seed) }).info.interventions.some(isIt);
   expect(Array.from({ length: 30 }, (_, at) => at + 1).some(isStruck)).toBe(true);
+});
+
+it.each(['member/wal/', '/member/wal', './member', ''])('"%s" is refused as a slow folder', (under) => {
+  const scenario = troubled(function* (story) {
+    yield* story.sleep(1);
+    story.slowDisk(1, { syncMinMs: 1, syncMeanMs: 1, under });
+  });
+  expect(() => runScenario({ scenario, seed: '1' })).toThrow(/under.*a folder such as "member\/wal"/);
 });

@@ -25,7 +25,7 @@ import { assert } from '../../../core/base/assert.ts';
 export interface DiskLatency {
   readonly syncMinNs: number;
   readonly syncMeanNs: number;
-  /** Only of the files in this folder, as if it were a disk of its own; the others take the default's time. */
+  /** Only of the files in this folder; the others take the default's time. */
   readonly under?: string;
 }
 
