@@ -237,7 +237,8 @@ class Thread {
     });
     session.connect();
     session.on('NodeWorker.attachedToWorker', ({ params: { sessionId, workerInfo } }) => {
-      if (workerInfo.workerId === String(this.worker.threadId))
+      // Its `workerId` counts the threads that this session has met; only the title has the thread's own number.
+      if (workerInfo.title.startsWith(`[worker ${this.worker.threadId}]`))
         session.post('NodeWorker.sendMessageToWorker', { sessionId, message });
     });
     session.post('NodeWorker.enable', { waitForDebuggerOnStart: false });

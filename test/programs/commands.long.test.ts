@@ -64,10 +64,11 @@ it.for(nodes)('under $name no two machines fetch through one pool', (engine, { s
   expect(status, stdout).toBe(0);
 });
 
-it('who never yields is told with the line, and the next run works', () => {
-  expect(() => simulated({ 'a.js': 'const end = Date.now() + 5;\nwhile (Date.now() < end);' })).toThrow(
-    /^a \(a\.js:2\) has not yielded/,
-  );
+it('who never yields is told with the line, also in a later thread than the first, and the next run works', () => {
+  for (let thread = 1; thread <= 2; thread++)
+    expect(() => simulated({ 'a.js': 'const end = Date.now() + 5;\nwhile (Date.now() < end);' })).toThrow(
+      /^a \(a\.js:2\) has not yielded/,
+    );
   expect(simulated({ 'a.js': 'console.log(1)' }).said).toEqual(['1']);
 });
 
