@@ -43,7 +43,7 @@ class Runner {
         this.child.removeAllListeners('message').removeAllListeners('exit');
         resolve(ran);
       };
-      const lose = (check: string) => () => end({ check, digest: '', reached: [], differed: [] });
+      const lose = (check: string) => () => end({ check, digest: '', reached: [], differed: [], surely: [] });
       const stopWaiting = afterRunning(runMsMax, lose('the run did not end'));
       this.child.on('message', end).on('exit', lose('the run threw')).send(run);
     });
@@ -137,8 +137,9 @@ async function trySample(
   if (red !== undefined)
     throw new UsageError(`${red.run.scenario} ${red.run.seed} is red without a mistake: ${red.check}`);
   await inParallel(drawn, campaign.jobs, async (mistake, id) => {
+    const sure = survey.filter(({ surely }) => surely.includes(id));
     // From the runs that meet it most to those that meet it least, evenly.
-    const meeting = survey
+    const meeting = (sure.length > 0 ? sure : survey)
       .filter(({ times }) => times.has(id))
       .sort((a, b) => (b.times.get(id) ?? 0) - (a.times.get(id) ?? 0));
     const chosen = meeting.filter((_, at) => (at * tries) % meeting.length < tries);

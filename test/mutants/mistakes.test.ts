@@ -20,6 +20,6 @@ it('only code without effects is worked out both ways', () => {
     mistaken,
   }));
   expect(withSwitches('f', source, drawn)).toBe(
-    'if (mutation.choose(0, (a <= b), () => (a < b))) (mutation.isOn(1) ? (i--) : (i++)); else (mutation.isOn(2) ? (true) : (f(x) && g));',
+    'if (mutation.choose(0, (a <= b), () => (a < b))) (mutation.isOn(1) ? (i--) : (i++)); else (mutation.isOn(2) ? (true) : (mutation.beside(2, (f(x) && g), true)));',
   );
 });

@@ -107,9 +107,9 @@ export function withSwitches(file: string, source: string, drawn: readonly Drawn
 function switched(id: number, { right, mistaken }: Mistake): string {
   if (right.startsWith('{')) return `{ if (!mutation.isOn(${id})) ${right} }`;
   const mayHaveEffects = /[\w.)\]>]\(|\+\+|--|[^=!<>]=[^=>]|[<>]{2}=|\byield\b/.test(right);
-  return mayHaveEffects
-    ? `(mutation.isOn(${id}) ? (${mistaken}) : (${right}))`
-    : `mutation.choose(${id}, (${right}), () => (${mistaken}))`;
+  if (!mayHaveEffects) return `mutation.choose(${id}, (${right}), () => (${mistaken}))`;
+  const watched = /^(true|false)$/.test(mistaken) ? `mutation.beside(${id}, (${right}), ${mistaken})` : right;
+  return `(mutation.isOn(${id}) ? (${mistaken}) : (${watched}))`;
 }
 
 /** Bundles runner.ts into a folder, each source changed on its way. Returns the program's path. */

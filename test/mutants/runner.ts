@@ -15,6 +15,7 @@ export interface Ran {
   readonly digest: string;
   readonly reached: readonly number[];
   readonly differed: readonly (readonly [id: number, times: number])[];
+  readonly surely: readonly number[];
 }
 
 /** What was worked out while the modules were loaded is part of every run. */
@@ -29,5 +30,6 @@ process.on('message', ({ scenario, seed }: Run) => {
     digest,
     reached: [...counts.reached.keys()],
     differed: [...counts.differed],
+    surely: [...counts.surely.keys()],
   } satisfies Ran);
 });

@@ -1,7 +1,11 @@
 /** The switch behind which all mistakes of a mutated program stand. It is loaded before anything that asks it. */
 
-/** How often the run under way came to each mistake, and how often that would or might have made a difference there. */
-export const counts = { reached: new Map<number, number>(), differed: new Map<number, number>() };
+/** How often the run under way came to each mistake, how often that might have made a difference there, and how often it surely would. */
+export const counts = {
+  reached: new Map<number, number>(),
+  differed: new Map<number, number>(),
+  surely: new Map<number, number>(),
+};
 
 const active = Number(process.env['DETCD_MUTANT'] ?? process.argv[2]);
 
@@ -15,6 +19,12 @@ const mutation = {
     count(counts.reached, id);
     count(counts.differed, id);
     return id === active;
+  },
+
+  /** A condition with effects that the mistake makes constant. */
+  beside(id: number, right: unknown, constant: boolean): unknown {
+    if (Boolean(right) !== constant) count(counts.surely, id);
+    return right;
   },
 
   /** For code without: both are worked out, and compared (weak mutation: Howden 1982). */
