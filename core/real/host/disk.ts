@@ -3,8 +3,9 @@
  *
  * A member writes without waiting, asks for syncs, and is told when they are done. What must hold:
  *
- * - Completions come in the order in which the syncs were asked for, and never from within a call.
- * - One sync runs at a time. The kernel tells of a failed write-back once: of two syncs at a time, one would report success for lost bytes.
+ * - The log's files have a queue of syncs, and all else has another: only a new file of the log waits for the backend. In each, completions come in the order in
+ *   which the syncs were asked for, and never from within a call.
+ * - In each, one sync runs at a time. The kernel tells of a failed write-back once: of two syncs of a file, one would report success for lost bytes.
  * - After a failed sync all later ones of the file fail: the kernel may have dropped what it could not write.
  *
  * Syncs of one file that wait next to each other are done as one, which covers all that was written before it begins:
@@ -39,6 +40,7 @@ import {
   type DiskErrorCode,
   type Token,
 } from '../../ports.ts';
+import { walDirectory } from '../../server/boot.ts';
 
 /** Only the member's user may look at its data (etcd: 0700 and 0600). */
 const directoryMode = 0o700;
@@ -54,7 +56,8 @@ export class DirectoryDisk implements Disk {
   readonly root: string;
   private readonly calls: SyncCalls;
   private readonly onDisk: (token: Token, error: DiskErrorCode | null) => void;
-  private readonly queue = new SyncQueue();
+  private readonly logQueue = new SyncQueue();
+  private readonly otherQueue = new SyncQueue();
   /** By path, least recently used first. */
   private readonly files = new Map<string, OpenFile>();
   /** Files that could not be opened for writing. */
@@ -158,16 +161,21 @@ export class DirectoryDisk implements Disk {
     const file = this.open(path, constants.O_RDWR);
     if (file === null) {
       const error = unopened ?? this.takeOpenError(path);
-      this.queue.submit(noFile, () => this.onDisk(token, error));
+      this.queueOf(path).submit(noFile, () => this.onDisk(token, error));
       return;
     }
     file.dirty = false;
     file.syncsUnderWay++;
     const earlier = unopened ?? file.takeWriteError();
-    this.queue.submit(file, (error) => {
+    this.queueOf(path).submit(file, (error) => {
       file.syncDone();
       this.onDisk(token, earlier ?? error);
     });
+  }
+
+  /** Also while the log's folder is being made under another name. */
+  private queueOf(path: string): SyncQueue {
+    return path.startsWith(walDirectory) ? this.logQueue : this.otherQueue;
   }
 
   private takeOpenError(path: string): DiskErrorCode | null {
@@ -179,8 +187,9 @@ export class DirectoryDisk implements Disk {
   syncDirectory(path: string, token: Token): void {
     const earlier = this.nameError;
     this.nameError = null;
+    // All in one queue: an error of a name is told before any later name is called durable.
     const target = directorySync(pathInside(this.root, path), this.calls);
-    this.queue.submit(target, (error) => this.onDisk(token, earlier ?? error));
+    this.otherQueue.submit(target, (error) => this.onDisk(token, earlier ?? error));
   }
 
   read(path: string, offsetBytes: number, lengthBytes: number): Uint8Array {
@@ -197,10 +206,11 @@ export class DirectoryDisk implements Disk {
 
   /** Waits for the syncs under way, closes every file, calls back. The disk must not be used any more. */
   close(done: () => void): void {
-    this.queue.whenIdle(() => {
-      for (const path of this.files.keys()) this.forget(path);
-      done();
-    });
+    const busy = [this.logQueue, this.otherQueue].find(({ isIdle }) => !isIdle);
+    // A completion in one may ask for a sync in the other.
+    if (busy !== undefined) return busy.whenIdle(() => this.close(done));
+    for (const path of this.files.keys()) this.forget(path);
+    done();
   }
 }
 
@@ -332,10 +342,13 @@ class SyncQueue {
     if (!this.underWay) this.start();
   }
 
-  /** Calls back once nothing is under way; at once if that is so now. */
+  get isIdle(): boolean {
+    return !this.underWay;
+  }
+
+  /** Calls back when the syncs that are under way have ended. */
   whenIdle(listener: () => void): void {
-    if (this.waiting.length === 0) listener();
-    else this.idleListeners.push(listener);
+    this.idleListeners.push(listener);
   }
 
   private start(): void {

@@ -160,6 +160,25 @@ describe('its syncs', () => {
     expect(completed.map(([token]) => token)).toEqual([1, 2, 3, 4, 5]);
   });
 
+  it('of the log do not wait for others, and the disk is closed after both', () => {
+    const held = heldSyncs();
+    disk = openDisk(held.calls);
+    for (const folder of ['member', 'member/wal']) disk.makeDirectory(folder);
+    for (const [token, path] of ['db', 'member/wal/0.wal'].entries()) {
+      disk.write(path, 0, bytes('a'));
+      disk.sync(path, token);
+    }
+    expect(held.log).toEqual(['file', 'file']);
+    let isClosed = false;
+    disk.close(() => (isClosed = true));
+    told = (token) => token === 1 && disk.sync('db', 2);
+    for (let left = 3; left > 0; left--) {
+      expect(isClosed).toBe(false);
+      held.release();
+    }
+    expect(isClosed).toBe(true);
+  });
+
   it('that are submitted while others are told of wait for their turn', () => {
     const held = heldSyncs();
     disk = openDisk(held.calls);
