@@ -593,9 +593,8 @@ const nowhere: AppliedPosition = { index: 0, term: 0 };
 export class ConsistentIndex implements BackendHooks {
   private staged: AppliedPosition = nowhere;
   private promoted: AppliedPosition = nowhere;
-  /** What was put last, and where to: a commit that starts at once asks twice. */
+  /** What was put last. It is not put again: a commit with nothing new then writes no page, as in etcd 3.4. */
   private put: AppliedPosition = nowhere;
-  private putInto: BatchTx | null = null;
   private isApplying = false;
 
   /** What the next commit saves. */
@@ -634,9 +633,8 @@ export class ConsistentIndex implements BackendHooks {
   onPreCommit(tx: BatchTx): void {
     const { index, term } = this.promoted;
     // Before the first entry there is nothing to say, and an index of 0 must not replace one.
-    if (index === 0 || (this.put === this.promoted && this.putInto === tx)) return;
+    if (index === 0 || this.put === this.promoted) return;
     this.put = this.promoted;
-    this.putInto = tx;
     tx.createBucket(Buckets.meta);
     tx.put(Buckets.meta, indexKey, bigEndian64(index));
     if (term > 0) tx.put(Buckets.meta, termKey, bigEndian64(term));

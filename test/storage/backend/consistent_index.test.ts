@@ -113,6 +113,17 @@ describe('the consistent index', () => {
     expect(found(bench)).toEqual([2, 4, 1]);
   });
 
+  it('that is saved already costs no commit', () => {
+    const { bench, index, backend } = opened();
+    apply(backend, index, 1);
+    backend.commit();
+    bench.settle();
+    const before = bench.file().slice();
+    backend.commit(50);
+    bench.settle();
+    expect(bench.file()).toEqual(before);
+  });
+
   it('of 0 is never saved, and none goes back', () => {
     const { bench, index, backend } = opened();
     backend.lock().put(keyBucket, text('other'), bytes(''));
