@@ -74,6 +74,8 @@ export const removedGraceMs = 1000;
 
 /** etcd: SegmentSizeBytes = 64 * 1000 * 1000. */
 export const walSegmentBytes = 64_000_000;
+/** On a real disk: a thousand small puts, and so little that the sync which brings the zeros there is not felt. */
+export const walPreallocationBytes = 256 * 1024;
 /** Files that a purge leaves (etcd --max-wals, --max-snapshots). */
 export const walFilesKept = 5;
 export const snapshotFilesKept = 5;

@@ -174,8 +174,13 @@ function restart(
   return { ...found, node: newNode(config, ports, storage), entries };
 }
 
-function walOptions({ ids, walSegmentBytes: segmentBytes, bugs }: MemberConfig): WalOptions {
-  return { stepToken: walStepToken, ids, segmentBytes, bugs };
+function walOptions({
+  ids,
+  walSegmentBytes: segmentBytes,
+  walPreallocationBytes: preallocationBytes,
+  bugs,
+}: MemberConfig): WalOptions {
+  return { stepToken: walStepToken, ids, segmentBytes, preallocationBytes, bugs };
 }
 
 /**

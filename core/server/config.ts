@@ -66,6 +66,8 @@ export interface MemberConfig extends MemberLimits {
   readonly persistLeaseCheckpoints: boolean;
   /** The leader compares the members' data this often; 0: never (etcd --experimental-corrupt-check-time). */
   readonly corruptCheckMs: number;
+  /** Zeros that are kept behind the end of the log; 0: none. They make a real disk's syncs cheaper (`WalOptions`). */
+  readonly walPreallocationBytes: number;
   readonly bugs: BugSwitches;
   /** Called at each place of `failpointSites` that the member passes. */
   readonly failpoint: Failpoint<FailpointSite>;
@@ -86,6 +88,7 @@ export const memberDefaults = {
   leaseCheckpointMs: leaseCheckpointIntervalMs,
   persistLeaseCheckpoints: false,
   corruptCheckMs: 0,
+  walPreallocationBytes: 0,
   bugs: noBugs,
   failpoint: noFailpoint,
 } as const;

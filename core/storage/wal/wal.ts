@@ -17,7 +17,7 @@ import { assert } from '../../base/assert.ts';
 import { NodeIdTable } from '../../base/ids.ts';
 import { ProtobufWriter } from '../../base/protobuf.ts';
 import { type BugSwitches, noBugs } from '../../bugs.ts';
-import { walFilesKept, walSegmentBytes } from '../../limits.ts';
+import { sectorBytes, walFilesKept, walSegmentBytes } from '../../limits.ts';
 import { type Disk, parentOf, type Token } from '../../ports.ts';
 import { emptyHardState, type Entry, type HardState, isEmptyHardState } from '../../raft/entry.ts';
 import {
@@ -37,6 +37,11 @@ export interface WalOptions {
   readonly stepToken: Token;
   /** A segment that has grown to this size is followed by a new one. */
   readonly segmentBytes?: number;
+  /**
+   * Zeros are written so far ahead of the log's end; absent: none. A sync of bytes that the file has already needs no commit of the file system's
+   * journal. Readers take zeros for the end, since etcd makes its files large in advance.
+   */
+  readonly preallocationBytes?: number;
   /** For a log with ids of 64 bits; the log makes one of its own if it gets none. */
   readonly ids?: NodeIdTable;
   readonly bugs?: BugSwitches;
@@ -59,6 +64,7 @@ export class Wal {
   private readonly directory: string;
   private readonly stepToken: Token;
   private readonly segmentBytes: number;
+  private readonly preallocationBytes: number;
   private readonly segments: SegmentName[];
   private readonly metadata: Uint8Array;
   private readonly writer: FrameWriter;
@@ -68,6 +74,8 @@ export class Wal {
   private lastIndex: number;
   /** End of the log in its last file, without what still waits in the writer. */
   private offset: number;
+  /** Where the zeros behind that end. */
+  private allocatedBytes = 0;
   private tailPath: string;
   /** Steps submitted and not completed; the log is written to only at 0. */
   private stepsUnderWay = 0;
@@ -80,6 +88,7 @@ export class Wal {
     this.directory = directory;
     this.stepToken = options.stepToken;
     this.segmentBytes = options.segmentBytes ?? walSegmentBytes;
+    this.preallocationBytes = options.preallocationBytes ?? 0;
     this.segments = [...tail.segments];
     this.metadata = tail.metadata;
     this.writer = new FrameWriter(tail.crc);
@@ -248,8 +257,22 @@ export class Wal {
 
   private flush(): void {
     if (!this.ready || this.writer.length === 0) return;
+    // Where writes are large, zeros would only double them.
+    const isSmall = 4 * this.writer.length < this.preallocationBytes;
     this.flushTo(this.tailPath);
     if (this.offset >= this.segmentBytes) this.cut();
+    else if (isSmall && this.offset > this.allocatedBytes) this.preallocate();
+  }
+
+  /**
+   * Not beyond the segment's size: a finished file ends with its last record. And to the end of a sector: a crash may bring this size back under a
+   * record that went beyond it, and a record that is cut anywhere else is damage (tail.ts).
+   */
+  private preallocate(): void {
+    const wanted = Math.min(this.offset + this.preallocationBytes, this.segmentBytes);
+    this.allocatedBytes = wanted - (wanted % sectorBytes);
+    if (this.allocatedBytes > this.offset)
+      this.disk.write(this.tailPath, this.offset, new Uint8Array(this.allocatedBytes - this.offset));
   }
 
   private flushTo(path: string): void {
@@ -268,7 +291,7 @@ export class Wal {
     const next = { sequence: this.lastSegment.sequence + 1, firstIndex: this.lastIndex + 1 };
     this.segments.push(next);
     this.tailPath = `${this.directory}/${formatSegmentName(next)}`;
-    this.offset = 0;
+    this.offset = this.allocatedBytes = 0;
     this.writer.append(RecordType.crc, null);
     this.writer.append(RecordType.metadata, this.metadata);
     if (!isEmptyHardState(this.hardState)) {

@@ -1,4 +1,4 @@
-import { rmSync } from 'node:fs';
+import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client, credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -56,6 +56,12 @@ describe('a served member', () => {
     expect([made.status, made.headers.get('x-etcd-index')]).toEqual([201, '4']);
     expect(await (await fetch(`${detcd.url}/health`)).text()).toBe('{"health":"true"}');
     expect(await (await fetch(`${detcd.url}/metrics`)).text()).toMatch(/^etcd_server_has_leader 1$/m);
+  });
+
+  it('keeps zeros behind the end of its log', async () => {
+    await call(client, rpcs.put, { key: fromText('a'), value: fromText('1') });
+    const log = readFileSync(`${detcd.directory}/member/wal/0000000000000000-0000000000000000.wal`);
+    expect(log.subarray(-100_000).equals(Buffer.alloc(100_000))).toBe(true);
   });
 
   it('tells how it does, and nothing else, on the addresses of --listen-metrics-urls', async () => {

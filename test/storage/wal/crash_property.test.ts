@@ -36,9 +36,11 @@ class Run {
   /** Recoveries that lost un-synced records, that cut a tail, logs of several segments. */
   readonly seen = { lost: 0, cut: 0, segments: 0, vanished: 0 };
 
-  constructor(seed: string, segmentBytes: number, settled: boolean) {
+  constructor(seed: string, segmentBytes: number, settled: boolean, preallocationBytes: number) {
     this.log = new RecordedLog(seed, segmentBytes);
     this.bench = this.log.bench;
+    // From its first recovery on.
+    this.bench.preallocationBytes = preallocationBytes;
     // Half of the runs crash in the log's creation, which would hide the rest from the other half.
     if (settled) this.bench.settle();
   }
@@ -93,8 +95,9 @@ it('recovers every acknowledged record and nothing that was not written, whateve
       fc.array(anyStep, { maxLength: 40, size: 'max' }),
       fc.constantFrom(500, 2000, 64_000_000),
       fc.nat(),
-      (steps, segmentBytes, seed) => {
-        const run = new Run(`crash ${seed}`, segmentBytes, seed % 2 === 0);
+      fc.constantFrom(0, 5000),
+      (steps, segmentBytes, seed, preallocationBytes) => {
+        const run = new Run(`crash ${seed}`, segmentBytes, seed % 2 === 0, preallocationBytes);
         for (const next of steps) run.take(next);
         run.take({ kind: 'crash', mode: 'tear' });
         for (const name of ['lost', 'cut', 'segments', 'vanished'] as const) seen[name] += run.seen[name];

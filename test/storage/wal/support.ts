@@ -24,6 +24,7 @@ export class WalBench extends DiskBench {
   wal: Wal | null = null;
   readonly done: number[] = [];
   readonly segmentBytes: number;
+  preallocationBytes = 0;
 
   constructor(seed = 'wal', segmentBytes = 64_000_000) {
     super(seed);
@@ -37,7 +38,7 @@ export class WalBench extends DiskBench {
   }
 
   private get options() {
-    return { stepToken, segmentBytes: this.segmentBytes };
+    return { stepToken, segmentBytes: this.segmentBytes, preallocationBytes: this.preallocationBytes };
   }
 
   create(): Wal {

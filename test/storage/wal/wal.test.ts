@@ -269,3 +269,41 @@ describe('cut', () => {
     expect(bench.disk.list(directory).length).toBe(2);
   });
 });
+
+it('with preallocation small writes seldom make a file grow, and finished files are as without', () => {
+  const written = (preallocationBytes: number) => {
+    const bench = Object.assign(new WalBench('wal', 5120), { preallocationBytes });
+    const wal = bench.create();
+    bench.settle();
+    const sizes = new Set<number>();
+    for (let index = 1; index <= 200; index++) {
+      wal.save(null, [entry(index)]);
+      wal.sync(9);
+      bench.settle();
+      sizes.add(bench.disk.sizeBytes(firstPath));
+    }
+    const { entries, cutBytes } = bench.recover();
+    return { sizes: sizes.size, kept: [bench.disk.read(firstPath, 0, 1e6), entries, cutBytes] };
+  };
+  const [plain, ahead] = [written(0), written(2000)];
+  expect(ahead.kept).toEqual(plain.kept);
+  expect(plain.sizes).toBeGreaterThan(50);
+  expect(ahead.sizes).toBeLessThan(6);
+});
+
+it('a crash that brings back the preallocated size under a longer record leaves a log that can be read', () => {
+  for (let dataBytes = 1; dataBytes < 100; dataBytes += 8) {
+    const bench = Object.assign(new WalBench(), { preallocationBytes: 2000 });
+    const wal = bench.create();
+    bench.settle();
+    const save = (index: number): number => {
+      wal.save(null, [entry(index, 1, 'x'.repeat(dataBytes))]);
+      return bench.disk.sizeBytes(firstPath);
+    };
+    const allocatedBytes = save(1);
+    let index = 2;
+    while (save(index) === allocatedBytes) index++;
+    bench.disk.truncate(firstPath, allocatedBytes);
+    expect(bench.recover().entries.length, `${dataBytes} bytes`).toBeGreaterThanOrEqual(index - 1);
+  }
+});
