@@ -191,7 +191,8 @@ export class Compactor {
     return invocations;
   }
 
-  private answer(): void {
+  /** Answers those whose removals are done. Call it, too, when a snapshot has replaced the store. */
+  answer(): void {
     if (this.waiting.length === 0) return;
     const { store } = this.context.state;
     const isDone = (revision: number): boolean =>

@@ -452,6 +452,7 @@ export class Running implements RequestContext, RaftLoopHost, ApplierHost, PeerR
     this.applier.restart();
     this.v2MayExpire = true;
     this.requests.maintenance.onReplaced();
+    this.compactor.answer();
     this.maker.onReceived(index);
     this.snapDbs.release(index);
     this.observer?.onMembers?.(this.state.membership.list(), index, false);
