@@ -28,7 +28,15 @@ function* leaveWithLeader(story: Story, learner: number): Script {
   story.heal();
 }
 
+/** Then a change may be too much: once the others have missed it, or before. */
+function* maybeOneDown(story: Story, among: readonly number[]): Script {
+  if (!story.random.chance(1, 3)) return;
+  story.crash(story.random.pick(among));
+  if (story.random.chance(2, 3)) yield* story.sleep(3000);
+}
+
 function* grow(story: Story, spare: number): Script {
+  yield* maybeOneDown(story, story.members);
   const asLearner = story.random.chance(1, 2);
   const answer = yield* story.addMember(spare, asLearner ? 'addLearner' : 'addMember');
   if (!heard(story, answer) || !asLearner) return;
@@ -42,8 +50,7 @@ function* grow(story: Story, spare: number): Script {
 function* shrink(story: Story): Script {
   const leader = story.leader();
   const victim = story.random.chance(1, 3) && leader !== 0 ? leader : story.random.pick(story.members);
-  // Also with somebody down, when that may be too much.
-  if (story.random.chance(1, 3)) story.crash(story.random.pick(story.others(victim)));
+  yield* maybeOneDown(story, story.others(victim));
   if (!heard(story, yield* story.admin('removeMember', victim))) return;
   if (victim === leader) story.reached(leaderRemoved);
   const next = yield* story.untilLeader(10_000, victim);

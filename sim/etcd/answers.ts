@@ -17,8 +17,16 @@ import type { ClientRequest, ClientResponse } from '../../core/api/rpcs.ts';
 import { type ByteString, compareStrings, fromText, toText } from '../../core/base/bytes.ts';
 import type { RequestId } from '../../core/base/ids.ts';
 import type { KeeperState, Outcome } from '../../core/client/api.ts';
-import { clientRetryMs, nsPerMs, nsPerSecond, v2TreeBytesMax } from '../../core/limits.ts';
-import type { Random } from '../../core/ports.ts';
+import {
+  clientRetryMs,
+  healthIntervalMs,
+  learnerReadyPercent,
+  linkSilenceMs,
+  nsPerMs,
+  nsPerSecond,
+  v2TreeBytesMax,
+} from '../../core/limits.ts';
+import type { Clock, Random } from '../../core/ports.ts';
 import { growthBytes } from '../../core/server/apply.ts';
 import type { MemberConfig } from '../../core/server/config.ts';
 import type { Member } from '../../core/server/member.ts';
@@ -58,6 +66,38 @@ export interface Answering {
   /** Since the request came; Infinity if the member can't tell the time. */
   readonly waitedNs: number;
   readonly isRemoved: boolean;
+  /** Null if the member can't tell the time. */
+  readonly hearing: Hearing | null;
+  /** For how long nothing at all has gone wrong. */
+  readonly calmNs: number;
+}
+
+/** When a process has last heard of its peers. It may take no notice of a call or an answer; of a message for it, it must. */
+export class Hearing {
+  private readonly clock: Pick<Clock, 'nowNs'>;
+  private readonly anyNs: number[] = [];
+  private readonly messageNs: number[] = [];
+
+  constructor(clock: Pick<Clock, 'nowNs'>) {
+    this.clock = clock;
+  }
+
+  heard(peer: number, isMessage = false): void {
+    const nowNs = (this.anyNs[peer] = this.clock.nowNs());
+    if (isMessage) this.messageNs[peer] = nowNs;
+  }
+
+  isSilent(peer: number): boolean {
+    return !this.isLately(this.anyNs[peer]);
+  }
+
+  isSurelyThere(peer: number): boolean {
+    return this.isLately(this.messageNs[peer]);
+  }
+
+  private isLately(atNs = -Infinity): boolean {
+    return this.clock.nowNs() - atNs <= linkSilenceMs * nsPerMs;
+  }
 }
 
 type Reason = (at: Answering, request: ClientRequest) => boolean;
@@ -102,6 +142,10 @@ const reasons = new Map<ErrorResponse, Reason>([
     errors.memberNotEnoughStarted,
     (at, request) => request.kind === 'member_promote' || costsQuorum(at, request),
   ],
+  // Each link is tried within a second and a tick of the last trouble.
+  [errors.unhealthy, ({ calmNs }) => calmNs < (healthIntervalMs + 500) * nsPerMs],
+  // It may be another member's answer.
+  [errors.learnerNotReady, (at, request) => at.waitedNs > 0 || promotesLaggard(at, request)],
   [errors.tooManyLearners, ({ state }) => state.membership.list().some(({ isLearner }) => isLearner)],
   [
     errors.memberNotFound,
@@ -124,6 +168,8 @@ export function dueRefusal(at: Answering, request: ClientRequest, isSigned: bool
   if (isAtOnce && !alarms.has('NOSPACE') && holds(errors.noSpace)) return errors.noSpace;
   if (isAtOnce && at.config.strictReconfiguration && costsQuorum(at, request))
     return errors.memberNotEnoughStarted;
+  if (isAtOnce && at.config.strictReconfiguration && lacksPeers(at, request)) return errors.unhealthy;
+  if (isAtOnce && promotesLaggard(at, request)) return errors.learnerNotReady;
   return alwaysDue.find(holds) ?? null;
 }
 
@@ -142,6 +188,29 @@ function costsQuorum({ state }: Answering, request: ClientRequest): boolean {
   const staying = started.filter((each) => each !== leaving);
   return leaving?.isLearner === false && 2 * staying.length <= voters.length - 1;
 }
+
+/** Whether a member is added while a voter is silent, or one that runs is removed and those who are heard would be no quorum. */
+function lacksPeers({ state, config, hearing }: Answering, request: ClientRequest): boolean {
+  if (hearing === null || (request.kind !== 'member_add' && request.kind !== 'member_remove')) return false;
+  const voters = state.membership.list().filter(({ isLearner }) => !isLearner);
+  const heard = voters.filter(({ id }) => id === config.id || !hearing.isSilent(id));
+  if (request.kind === 'member_add') return heard.length < voters.length;
+  const leaving = memberOf(state, request.member_remove.ID);
+  if (leaving?.isLearner !== false) return false;
+  const runs = leaving.id === config.id || hearing.isSurelyThere(leaving.id);
+  return runs && 2 * (heard.length - 1) <= voters.length - 1;
+}
+
+/** Whether a leader is to promote a learner that has too little of its log. */
+function promotesLaggard({ member, state, config }: Answering, request: ClientRequest): boolean {
+  if (request.kind !== 'member_promote' || member.role !== 'leader') return false;
+  const learner = memberOf(state, request.member_promote.ID);
+  const matchOf = (of: number): number => member.status()?.progress.find(({ id }) => id === of)?.match ?? 0;
+  return learner?.isLearner === true && 100 * matchOf(learner.id) < learnerReadyPercent * matchOf(config.id);
+}
+
+/** A watch has the reasons of any request that learners don't serve. */
+export const likeWatch = { kind: 'lease_leases', lease_leases: {} } as const;
 
 function memberOf({ membership, ids }: MemberState, ID: bigint): ClusterMember | undefined {
   return membership.list().find(({ id }) => ids.foreign(id) === ID);
@@ -253,10 +322,8 @@ export class Answers {
 
   /** It has closed a watch stream with these words. */
   onStreamRefused(at: Answering, message: string): void {
-    // It has the reasons of any request that learners don't serve.
-    const like = { kind: 'lease_leases', lease_leases: {} } as const;
     for (const [refusal, reason] of reasons)
-      if (refusal.message === message) this.onRefusal(at.config.id, 'watch', message, reason(at, like));
+      if (refusal.message === message) this.onRefusal(at.config.id, 'watch', message, reason(at, likeWatch));
   }
 
   /** `bytes`: of the request's path and value. */
@@ -421,7 +488,12 @@ export class BookedTokens extends SimpleTokens {
     const answer = super.assign(grant);
     const { username, nowNs: usedNs } = grant;
     if (this.enabled && answer.kind !== 'refused')
-      this.book.set(answer.value, { username, password: this.host.passwordOf(username), usedNs });
+      this.book.set(answer.value, {
+        username,
+        password: this.host.passwordOf(username),
+        secret: grant.simpleToken,
+        usedNs,
+      });
     return answer;
   }
 

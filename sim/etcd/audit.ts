@@ -54,6 +54,8 @@ type Seen = Map<number, { readonly member: number; readonly held: Inventory }>;
 export interface TokenHolder {
   readonly username: ByteString;
   readonly password: ByteString | undefined;
+  /** The part of the token that is not its entry's index. */
+  readonly secret: ByteString;
 }
 
 export class Audit {
@@ -77,7 +79,10 @@ export class Audit {
     const held = inventoryOf(state.lessor.list(), state.auth.records, state.alarms, config);
     this.onInventory(config.id, index, held, storedIn(state.backend, config));
     const loose =
-      looseEnd(state.auth.records, tokens) ?? wrongAccess(state.auth) ?? lostCompaction(state.store);
+      looseEnd(state.auth.records, tokens) ??
+      guessable(tokens) ??
+      wrongAccess(state.auth) ??
+      lostCompaction(state.store);
     if (loose !== null) this.tell('audited', `on ${this.nameOf(config.id)} ${loose}`, [config.id]);
     // Raft takes a snapshot's voters before the member has installed it.
     if (member.appliedIndex === member.commitIndex) this.lookAtMembers(member, state, config.id);
@@ -186,6 +191,11 @@ function looseEnd({ users, roles }: AuthState, tokens: readonly TokenHolder[]): 
   }
   const stale = tokens.find(({ username, password }) => users.get(username)?.password !== password);
   return stale === undefined ? null : `a token of ${stale.username} has outlived his password`;
+}
+
+function guessable(tokens: readonly TokenHolder[]): string | null {
+  const secrets = new Set(tokens.map(({ secret }) => secret));
+  return secrets.size < tokens.length ? 'two tokens differ only by their numbers' : null;
 }
 
 function lostCompaction({ compacting, compactRevision, finishedCompactRevision }: MvccStore): string | null {

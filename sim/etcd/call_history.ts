@@ -222,6 +222,8 @@ export class CallRecorder implements ClientObserver {
 
   /** One of these that is not among the ids; undefined: there is none. */
   watchBeside(ids: ReadonlySet<WatchId>): RecordedWatch | undefined {
+    // One that was refused waits for the new token.
+    if (this.signedInNs === Infinity) return undefined;
     for (const [id, record] of this.watches) if (!ids.has(id)) return record;
     return undefined;
   }

@@ -129,8 +129,8 @@ export class ClientActor implements ClientPorts {
   private readonly hostileStreams = new Set<StreamId>();
   /** The last leases that it asked for there. */
   private leases: readonly bigint[] = [1n];
-  /** The stream of its process, and the watches that it has asked for there; none when it knows that the stream has ended. */
-  private stream = { id: -1, watches: new Set<WatchId>() };
+  /** The stream of its process, and the watches that it has asked for there and was not refused; none when it knows that the stream has ended. */
+  private stream = { id: -1, watches: new Set<WatchId>(), unanswered: [] as WatchId[] };
   /** The newest revision that it heard of. */
   private revision = 1;
   /** When each renewal was asked for, and until when leases surely last by what was answered. */
@@ -399,9 +399,10 @@ export class ClientActor implements ClientPorts {
 
   sendStream(stream: StreamId, request: WatchRequest): void {
     if (request.kind === 'create' && !this.hostileStreams.has(stream)) {
-      if (this.stream.id !== stream) this.stream = { id: stream, watches: new Set() };
+      if (this.stream.id !== stream) this.stream = { id: stream, watches: new Set(), unanswered: [] };
       const { watch_id: id = 0 } = request.create;
       this.stream.watches.add(id);
+      this.stream.unanswered.push(id);
       this.process.recorder.onWatchAsked(id);
     }
     this.transport.watches.toMember(stream, { kind: 'request', request });
@@ -458,6 +459,11 @@ export class ClientActor implements ClientPorts {
 
   private take({ stream, frame }: StreamEnvelope): void {
     if (frame.kind === 'closed') this.ended(stream);
+    if (frame.kind === 'response' && frame.response.created && stream === this.stream.id) {
+      // Creations are answered in their order; a refusal names no watch.
+      const watch = this.stream.unanswered.shift();
+      if (frame.response.canceled && watch !== undefined) this.stream.watches.delete(watch);
+    }
     if (this.hostileStreams.has(stream)) this.takeStream(stream, 1);
     else if (frame.kind === 'response') this.process.client.onStreamResponse(stream, frame.response);
     else if (frame.kind === 'closed') this.process.client.onStreamClosed(stream);

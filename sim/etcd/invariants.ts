@@ -11,6 +11,7 @@
  *
  * What quorums really did is in quorums.ts, with its guarantees. The report shows all in the order of `invariantGuarantees`.
  */
+import type { WatchCreateRequest, WatchResponse } from '../../core/api/watch.ts';
 import { assert } from '../../core/base/assert.ts';
 import { memberLimits, nsPerMs, unappliedEntriesMax } from '../../core/limits.ts';
 import type { Guarantee } from '../checkers/linearizability/report.ts';
@@ -500,6 +501,8 @@ type Tell = (invariant: UpkeepInvariant, sentence: string, members: readonly num
  * they are done, and members that hash the same revision after the same compaction must agree (etcd: HashKV).
  */
 class Upkeep {
+  /** By stream and watch: whether it wants large answers in parts. */
+  private readonly wantsParts = new Map<number, Map<number, boolean>>();
   private readonly nameOf: (member: number) => string;
   private readonly tell: Tell;
   private readonly looked: Record<UpkeepInvariant, number>;
@@ -586,6 +589,26 @@ class Upkeep {
   /** An append of several entries: a single one may have any size. */
   onAppendSent(member: number, bytes: number, bytesMax: number): void {
     this.onBounded(member, 'bytes in one append', bytes, bytesMax);
+  }
+
+  /** A member is asked for a watch. */
+  onWatchAsked(stream: number, { watch_id: id = 0, fragment }: WatchCreateRequest): void {
+    const known = this.wantsParts.get(stream) ?? new Map<number, boolean>();
+    // An id that is asked for twice, or that the member may choose, may be another watch's.
+    if (id === 0) known.clear();
+    this.wantsParts.set(stream, known.set(id, fragment === true && !known.has(id) && !known.has(0)));
+  }
+
+  /** Counts keys and values alone. A single event may have any size. */
+  onWatchAnswer(
+    member: number,
+    stream: number,
+    { watch_id: id, events }: WatchResponse,
+    bytesMax: number,
+  ): void {
+    if (events.length < 2 || this.wantsParts.get(stream)?.get(id) !== true) return;
+    const bytes = events.reduce((sum, { kv }) => sum + kv.key.length + kv.value.length, 0);
+    this.onBounded(member, 'bytes in one answer to a watch', bytes, bytesMax);
   }
 
   onSnapshotSent(member: number, underWay: number, max: number): void {

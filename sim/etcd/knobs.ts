@@ -9,6 +9,7 @@
  * a fork take it from there, and the shrinker turns knobs back, one by one.
  */
 import { leaseCheckpointIntervalMs, memberLimits, watchWindow } from '../../core/limits.ts';
+import { memberDefaults } from '../../core/server/config.ts';
 import { simpleTokenTtlSeconds } from '../../core/store/auth/tokens.ts';
 import { StoryError } from '../faults/story.ts';
 import type { Knobs } from '../trace/run_info.ts';
@@ -21,6 +22,7 @@ const standards = {
   ...memberLimits,
   leaseCheckpointMs: leaseCheckpointIntervalMs,
   corruptCheckMs: 0,
+  walPreallocationBytes: 0,
   authTokenTtlSeconds: simpleTokenTtlSeconds,
   clientWatchWindow: watchWindow,
   clientTimeoutMs,
@@ -40,6 +42,7 @@ const values: Readonly<Record<KnobName, readonly number[]>> = {
   snapshotsInFlightMax: [1], // followers wait for each other
   releaseDelayAfterSnapshotMs: [0, 1000], // the log is cut while a snapshot arrives
   walSegmentBytes: [1000, 5000, 30_000], // the log has many files
+  walPreallocationBytes: [2000, 8000], // the last ends with zeros, as those of `serve` do
   walFilesKept: [1, 2], // they are removed as soon as they may be
   snapshotFilesKept: [1, 2], // so are snapshots
   purgeIntervalMs: [100, 2000], // and often
@@ -54,7 +57,7 @@ const values: Readonly<Record<KnobName, readonly number[]>> = {
   // --- leases, users
   leaseRevokesPendingMax: [1, 3], // leases that end wait for each other
   leaseCheckpointBatchMax: [1, 3], // checkpoints need several entries
-  leaseCheckpointMs: [1000, 5000], // they are written at all, where members do that
+  leaseCheckpointMs: [1000, 5000], // they are written at all
   authTokenTtlSeconds: [1, 5, 20], // clients have to sign in again
   // --- watches
   watchChannelSlots: [1, 4, 16], // a stream has no room, and its watchers fall behind
@@ -105,8 +108,7 @@ export function knobOf(given: Knobs, name: KnobName): number {
 
 /** Those that members are started with. */
 export function memberSettingsOf(given: Knobs): MemberSettings {
-  const ofMembers = Object.entries(given).filter(
-    ([name]) => name in memberLimits || name === 'leaseCheckpointMs' || name === 'corruptCheckMs',
-  );
-  return Object.fromEntries(ofMembers);
+  const ofMembers = Object.entries(given).filter(([name]) => name in memberDefaults);
+  const hasCheckpoints = knobOf(given, 'leaseCheckpointMs') !== standards.leaseCheckpointMs;
+  return { ...Object.fromEntries(ofMembers), ...(hasCheckpoints ? { leaseCheckpoints: true } : {}) };
 }

@@ -20,7 +20,6 @@ import { MessageType } from '../../core/raft/message.ts';
 import { snapDirectory, walDirectory } from '../../core/server/boot.ts';
 import type { MemberConfig } from '../../core/server/config.ts';
 import type { MemberState } from '../../core/server/state.ts';
-import { isExpired } from '../../core/store/lease/lease.ts';
 import { argument, Kind } from '../trace/kinds.ts';
 import { defaultDiskLatency, isFaultless } from '../world/disk/faults.ts';
 import { defaultLinks } from '../world/network.ts';
@@ -297,9 +296,20 @@ const duties: readonly Duty[] = [
         .filter(({ config, member }) => member?.state?.membership.get(config.id)?.clientUrls.length === 0)
         .map(({ number }) => `n${number} has not told the others its name`),
   },
+  // Followers tell each other nothing by themselves, and would refuse every change of the members.
+  {
+    withinMs: 1000,
+    owed: ({ well, calmFromNs, cluster: { world } }) =>
+      (calmFromNs <= world.scheduler.nowNs ? well : []).flatMap(({ number, hearing }) =>
+        well
+          .filter((other) => other.number !== number && hearing.isSilent(other.number))
+          .map((other) => `n${number} hears nothing of n${other.number}, and all is well`),
+      ),
+  },
   // A revoke that was lost is proposed again after 3 s; a leader looks for what has run out every half second.
   { withinMs: 10_000, owed: (trouble) => (trouble.hasQuorum ? unrevoked(trouble, 0) : []) },
-  { withinMs: 700, owed: (trouble) => unrevoked(trouble, trouble.calmFromNs) },
+  // As in etcd, one that a change of users or roles overtakes is refused.
+  { withinMs: 700, owed: (trouble) => unrevoked(trouble, Math.max(trouble.calmFromNs, trouble.authMovedNs)) },
   {
     withinMs: 300,
     owed: ({ well, cluster }) =>
@@ -379,9 +389,8 @@ function forgotten(
   for (const { cameNs, envelope } of openRequests.values()) {
     if (cameNs > lateNs) break;
     const { kind } = envelope.request;
-    // A compaction that a snapshot has ended is answered at what would have been its next step.
-    const isCompacting = member?.store?.compacting === true || config.compactionPauseMs > 300;
-    const isAtWork = kind === 'compact' ? isCompacting : kind === 'defragment' && disk.busyUntilNs > 0;
+    const isAtWork =
+      kind === 'compact' ? member?.store?.compacting === true : kind === 'defragment' && disk.busyUntilNs > 0;
     if (!isAtWork) return [`n${number} leaves call ${envelope.operation} unanswered, and its time is over`];
   }
   const [oldest] = openV2Calls.values();
@@ -417,9 +426,13 @@ function unrevoked({ leaders, well }: Trouble, fromNs: number): string[] {
   return leaders.flatMap((leader) => {
     const { number, member, clock } = leader;
     const state = member?.transferee === 0 && well.includes(leader) ? member.state : null;
-    const [first] = state === null || state.alarms.has('CORRUPT') ? [] : state.lessor.list();
-    if (first === undefined || !isExpired(first, clock.nowNs()) || first.expiryMs * nsPerMs < fromNs)
-      return [];
+    // Not by the lessor's own order and idea of what has run out.
+    const overMs = Math.floor(clock.nowNs() / nsPerMs);
+    const over = (state === null || state.alarms.has('CORRUPT') ? [] : state.lessor.list()).filter(
+      ({ expiryMs }) => expiryMs <= overMs,
+    );
+    const [first] = over.sort((a, b) => a.expiryMs - b.expiryMs);
+    if (first === undefined || first.expiryMs * nsPerMs < fromNs) return [];
     return [`n${number} leads term ${member?.term}, and lease ${first.id} has run out`];
   });
 }
@@ -428,9 +441,9 @@ function unrevoked({ leaders, well }: Trouble, fromNs: number): string[] {
  * Not what waits for other work (a compaction, a transfer of the lead, the revoke of a lease that has run out), or is dropped while that goes on
  * (a change of the members).
  */
-function isPrompt(request: ClientRequest, { leaders: [leader], hasAuthMoved }: Trouble): boolean {
+function isPrompt(request: ClientRequest, { leaders: [leader], authMovedNs, cluster }: Trouble): boolean {
   // A sign-in begins anew after each change of users or roles.
-  if (request.kind === 'authenticate') return !hasAuthMoved;
+  if (request.kind === 'authenticate') return authMovedNs < cluster.world.scheduler.nowNs;
   if (request.kind === 'lease_keep_alive' && leader !== undefined) {
     const left = leader.member?.state?.lessor.timeToLive(
       request.lease_keep_alive.ID,
@@ -484,6 +497,7 @@ export class Duties {
   private readonly calm = new Calm();
   private laggedNs = 0;
   private authRevision = 0;
+  private authMovedNs = 0;
 
   constructor(cluster: Cluster) {
     this.cluster = cluster;
@@ -495,19 +509,20 @@ export class Duties {
     const { invariants } = this.cluster.world;
     invariants.looked.duties++;
     const trouble = new Trouble(this.cluster);
-    trouble.calmFromNs = this.calm.look(this.cluster, trouble);
+    trouble.calmFromNs = this.cluster.world.calmFromNs = this.calm.look(this.cluster, trouble);
     if (nowNs >= this.chores.nextNs) this.chores.look(nowNs, trouble.well);
     this.looksAtLeases(trouble.leaders, nowNs);
     for (const { number, member } of this.cluster.processes) {
       const state = member?.state ?? null;
       if (state === null) continue;
       invariants.audit.lookAtOrder(number, state);
-      trouble.hasAuthMoved ||= state.auth.revision > this.authRevision;
+      if (state.auth.revision > this.authRevision) this.authMovedNs = nowNs;
       this.authRevision = Math.max(this.authRevision, state.auth.revision);
       if (state.watches.unsyncedCount + state.watches.victimCount > 0 || awaitsNext(state))
         this.laggedNs = nowNs;
     }
     trouble.laggedNs = this.laggedNs;
+    trouble.authMovedNs = this.authMovedNs;
     const before = this.sinceNs;
     this.sinceNs = new Map();
     for (const { withinMs, owed } of duties) {
@@ -597,6 +612,24 @@ const chores: readonly Chore[] = [
       return old === undefined ? null : `keeps the snapshot ${old}, which nothing needs`;
     },
   },
+  {
+    waitsMs: () => 0,
+    undone({ disk }) {
+      const left = disk.busyUntilNs > 0 ? [] : disk.list(snapDirectory);
+      const name = left.find((each) => each.includes('.tmp'));
+      return name === undefined ? null : `keeps the half-made file ${name}`;
+    },
+  },
+  {
+    waitsMs: (config) => config.corruptCheckMs,
+    undone({ number, member, config, hashesAsked }) {
+      const isOwed = config.corruptCheckMs > 0 && member?.role === 'leader';
+      const others = isOwed ? (member.configuration?.voters ?? []).filter((each) => each !== number) : [];
+      if (others.length === 0) return null;
+      const counts = others.map((each) => hashesAsked[each] ?? 0);
+      return `has not compared its data with those of ${names(others)} (so far: ${counts.join(', ')} times)`;
+    },
+  },
 ];
 
 class Chores {
@@ -646,8 +679,8 @@ class Trouble {
   calmFromNs = Infinity;
   /** When a watcher of any member last lagged, or had not begun. */
   laggedNs = 0;
-  /** Users or roles have changed since the last look. */
-  hasAuthMoved = false;
+  /** When users or roles were last seen to have changed. */
+  authMovedNs = 0;
   /** Links are as on a good network. */
   readonly isNetworkWell: boolean;
   readonly cluster: Cluster;
@@ -662,7 +695,8 @@ class Trouble {
       !network.isClogged(scheduler.nowNs);
     this.voters = cluster.world.roster.voters;
     this.leaders = cluster.processes.filter(
-      ({ member, paused, clock }) => member?.role === 'leader' && !paused && clock.isTrue,
+      ({ member, paused, clock }) =>
+        member?.role === 'leader' && !member.isStopping && !paused && clock.isTrue,
     );
     const { members } = cluster;
     this.well = cluster.processes.filter(({ number, serves, clock, disk }) => {

@@ -259,6 +259,7 @@ export class Observation implements MemberObserver {
   onMembers(members: readonly KnownMember[], index: number, isChange: boolean): void {
     this.world.invariants.ballots.onMembers(this.process.number, members, index);
     this.world.roster.learn(members, index);
+    this.world.calmFromNs = Infinity;
     this.world.invariants.standing.onMembers(this.process.number, index, members, isChange);
   }
 
@@ -451,6 +452,7 @@ export class Observation implements MemberObserver {
 
   /** It passes a failpoint. The steps of rare work are rehearsed, too: each from one place to the next, at most once in a run. */
   passes(site: FailpointSite): void {
+    if (site === 'beforeCommit') this.world.onMoment('commit', this.process.number);
     const { lastSite } = this;
     this.lastSite = rareSites.has(site) ? site : null;
     if (lastSite === null && this.lastSite === null) return;

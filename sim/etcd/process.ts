@@ -44,7 +44,7 @@ import { type DiskWatch, VirtualMachine } from '../run/machine.ts';
 import { Kind, logLevelNames } from '../trace/kinds.ts';
 import type { CrashOutcome, SyncCompletion } from '../world/disk/disk.ts';
 import type { RandomStream } from '../world/random.ts';
-import { type Answering, BookedTokens, dueRefusal } from './answers.ts';
+import { type Answering, BookedTokens, dueRefusal, Hearing, likeWatch } from './answers.ts';
 import type { TokenHolder } from './audit.ts';
 import { inSnapshot } from './invariants.ts';
 import { memberSettingsOf } from './knobs.ts';
@@ -84,6 +84,9 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   /** When it last sent a heartbeat. */
   beatNs = -Infinity;
   toldCommit = 0;
+  hearing = new Hearing(this.clock);
+  /** By member: how often it was asked for the hash of its data. */
+  readonly hashesAsked: number[] = [];
   private tokens: BookedTokens | null = null;
   /** Where real clients are served, instead of the world's own. */
   faces: Faces | null = null;
@@ -107,6 +110,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   private nextRequest = 1;
   /** The last request that it has answered without an error. */
   private succeeded = 0;
+  /** The last watch stream that it has closed. */
+  private refusedStream = -1;
 
   /** What its program has from the next start on. */
   private bugs: BugSwitches;
@@ -197,6 +202,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     });
     this.tokens = tokens;
     this.toldCommit = 0;
+    this.hearing = new Hearing(this.clock);
+    this.world.calmFromNs = Infinity;
     this.member = new Member(this.startConfig(), ports, this.observation, { tokens });
     this.handle(Input.start, this.cause, 0, null);
   }
@@ -289,6 +296,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     const isFromLeader = (type === MessageType.app || type === MessageType.heartbeat) && term >= ownTerm;
     // Nobody hears who was removed, or what is for another member.
     const isHeard = to === this.number && state?.membership.get(from) !== undefined;
+    this.hearing.heard(from, isHeard && this.serves);
     if (isFromLeader && isHeard) this.heardNs = this.world.scheduler.nowNs;
     if (type === MessageType.heartbeat) this.toldCommit = Math.max(this.toldCommit, message.commit);
     else if (type === MessageType.app) this.hearsAppend(message);
@@ -349,6 +357,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   snapshot(message: Message, database: Uint8Array, cause: number): void {
     const arrived: ArrivedSnapshot = { message, database };
     this.passesDoor(message);
+    this.hearing.heard(message.from);
     if (message.type === MessageType.snap)
       this.toldCommit = Math.max(this.toldCommit, message.snapshot.metadata.index);
     this.handle(Input.snapshot, cause, 0, arrived);
@@ -364,11 +373,13 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   peerCall(id: RequestId, from: number, call: PeerCall, cause: number): void {
     const arrived: ArrivedCall = { from: nodeId(from), call };
+    this.hearing.heard(from);
     this.handle(Input.peerCall, cause, id, arrived);
   }
 
-  peerAnswer({ token, answer, sendEvent }: PeerAnswerEnvelope, incarnation: number): void {
+  peerAnswer({ from, token, answer, sendEvent }: PeerAnswerEnvelope, incarnation: number): void {
     if (incarnation !== this.incarnation || this.member === null) return;
+    this.hearing.heard(from);
     this.handle(Input.peerAnswer, sendEvent, token, answer);
   }
 
@@ -381,12 +392,23 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     }
     const asksProgress = frame.kind === 'request' && frame.request.kind === 'progress';
     const isServed = (asksProgress || frame.kind === 'closed') && this.answeredStreams.delete(stream);
-    this.handle(Input.stream, -1, stream, frame);
+    if (frame.kind === 'request' && frame.request.kind === 'create')
+      this.world.invariants.upkeep.onWatchAsked(stream, frame.request.create);
+    if (frame.kind === 'open') this.opens(stream, frame);
+    else this.handle(Input.stream, -1, stream, frame);
     if (frame.kind === 'closed') this.world.invariants.conduct.onStreamClosed(stream);
     if (frame.kind === 'request' && (this.member?.state?.watches.unsyncedCount ?? 0) > 0)
       this.world.onMoment('watchFromPast', this.number);
     const at = asksProgress && isServed && this.serves ? this.answering() : null;
     if (at !== null) this.world.invariants.answers.onProgressAsked(at, this.answeredStreams.has(stream));
+  }
+
+  private opens(stream: number, frame: StreamFrame): void {
+    const at = this.serves ? this.answering() : null;
+    const due = at === null ? null : dueRefusal(at, likeWatch, false);
+    this.handle(Input.stream, -1, stream, frame);
+    if (due !== null && this.refusedStream !== stream)
+      this.world.invariants.answers.onTaken(this.number, 'watch', due);
   }
 
   protected onSynced(completion: SyncCompletion, cause: number): void {
@@ -477,12 +499,19 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   callPeer(to: NodeId, call: PeerCall, token: Token): void {
     const { number: from, incarnation } = this;
+    if (call.kind === 'hash_kv') this.hashesAsked[to] = (this.hashesAsked[to] ?? 0) + 1;
     this.transport.peers.call(to, this.cause, { from, token, incarnation, call });
   }
 
   sendWatch(stream: number, response: WatchResponse): void {
     this.answeredStreams.add(stream);
     this.world.invariants.conduct.onWatchAnswer(this.number, stream, response);
+    this.world.invariants.upkeep.onWatchAnswer(
+      this.number,
+      stream,
+      response,
+      this.config.watchResponseBytesMax,
+    );
     if (response.fragment) this.world.onMoment('fragment', this.number);
     this.faces?.answers.sendWatch(stream, response);
     this.transport.watches.toClient(stream, { kind: 'response', response });
@@ -490,6 +519,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   closeWatch(stream: number, reason: string): void {
     this.answeredStreams.delete(stream);
+    this.refusedStream = stream;
     const at = this.answering();
     if (at !== null) this.world.invariants.answers.onStreamRefused(at, reason);
     this.faces?.answers.closeWatch(stream, reason);
@@ -569,9 +599,19 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     const member = this.requireMember();
     const { state } = member;
     if (state === null) return null;
-    const { scheduler, roster } = this.world;
-    const waitedNs = this.clock.isTrue ? scheduler.nowNs - cameNs : Infinity;
-    return { member, state, config: this.config, waitedNs, isRemoved: !roster.members.includes(this.number) };
+    const { scheduler, roster, calmFromNs, machines } = this.world;
+    const { isTrue } = this.clock;
+    // A client may have added a member for which there is no machine.
+    const isAllHere = state.membership.list().every(({ id }) => id <= machines);
+    return {
+      member,
+      state,
+      config: this.config,
+      waitedNs: isTrue ? scheduler.nowNs - cameNs : Infinity,
+      isRemoved: !roster.members.includes(this.number),
+      hearing: isTrue ? this.hearing : null,
+      calmNs: isTrue && isAllHere ? scheduler.nowNs - calmFromNs : 0,
+    };
   }
 
   private renewed(): void {

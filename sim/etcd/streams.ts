@@ -186,7 +186,7 @@ export class PeerCallTransport {
     const passage = network.send(from, asker, scheduler.nowNs, otherTraffic, bytes);
     if (passage.fate !== 'deliver' || passage.corrupt) this.fail(envelope);
     else {
-      const payload: PeerAnswerEnvelope = { token, answer, sendEvent };
+      const payload: PeerAnswerEnvelope = { from, token, answer, sendEvent };
       scheduler.schedule(passage.deliverNs, Ev.peerAnswer, asker, sendEvent, incarnation, payload);
     }
   }
@@ -203,12 +203,14 @@ export class PeerCallTransport {
   /** Nobody answers: the asker's connection runs into its timeout. */
   private fail({ from, token, incarnation }: PeerCallEnvelope): void {
     const { scheduler } = this.world;
-    const payload: PeerAnswerEnvelope = { token, answer: null, sendEvent: -1 };
+    const payload: PeerAnswerEnvelope = { from: 0, token, answer: null, sendEvent: -1 };
     scheduler.schedule(scheduler.nowNs + peerCallTimeoutNs, Ev.peerAnswer, from, -1, incarnation, payload);
   }
 }
 
 export interface PeerAnswerEnvelope {
+  /** Who answers; 0: nobody. */
+  readonly from: number;
   readonly token: number;
   readonly answer: PeerAnswer | null;
   /** Trace row of the answer's sending, -1 if there is none. */

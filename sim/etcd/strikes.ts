@@ -12,7 +12,7 @@ import { nsPerMs } from '../../core/limits.ts';
 import { snapDirectory } from '../../core/server/boot.ts';
 import { failpointSites } from '../../core/server/config.ts';
 import { type Story, usualDisk } from '../faults/story.ts';
-import type { CrashMode } from '../world/disk/faults.ts';
+import { type CrashMode, defaultDiskLatency } from '../world/disk/faults.ts';
 import type { RandomStream } from '../world/random.ts';
 import type { Script } from '../world/script.ts';
 
@@ -26,6 +26,8 @@ export type Moment =
   | 'start'
   /** A sync of its log has begun. */
   | 'sync'
+  /** A commit of its backend begins. */
+  | 'commit'
   /** A change of the members is in its log. */
   | 'change'
   | 'snapshotSaved'
@@ -111,6 +113,47 @@ const ambushes: readonly Ambush[] = [
     stream: 'slow backend',
   },
   { moment: 'snapshotCame', strike: newTerm, percent: 50, skipMax: 2, withinMs: 10, stream: 'new term' },
+  {
+    moment: 'commit',
+    strike: cleanStop,
+    percent: 25,
+    skipMax: 60,
+    withinMs: 0.2,
+    stream: 'stop in a commit',
+  },
+  {
+    moment: 'snapshotCame',
+    strike: cleanStop,
+    percent: 15,
+    skipMax: 2,
+    withinMs: 10,
+    stream: 'stop in a snapshot',
+  },
+  {
+    moment: 'lease',
+    strike: lostAnswers,
+    percent: 30,
+    skipMax: 8,
+    withinMs: 0.1,
+    stream: 'answers after a lease',
+  },
+  {
+    moment: 'sync',
+    strike: lostAnswers,
+    percent: 15,
+    skipMax: 500,
+    withinMs: 0.1,
+    stream: 'answers after a sync',
+  },
+  {
+    moment: 'lead',
+    strike: idleDoubter,
+    percent: 10,
+    membersMin: 3,
+    skipMax: 1,
+    withinMs: 4000,
+    stream: 'idle doubter',
+  },
 ];
 
 /** Failpoints are armed in so many runs of a hundred; of one member, so many of them at most. */
@@ -334,6 +377,9 @@ function* missesMuch(story: Story, member: number, ...also: readonly number[]): 
  * behind that, and then its power fails, or the leader's snapshot takes the place of all. Where a quorum is left, another one needs it at the same time.
  */
 function* slowBackend(story: Story, member: number): Script {
+  const { syncMinNs, syncMeanNs } = story.disk(member).latency;
+  // A disk that the story has made slow is the story's.
+  if (syncMinNs !== defaultDiskLatency.syncMinNs || syncMeanNs !== defaultDiskLatency.syncMeanNs) return;
   story.slowDisk(member, { syncMinMs: 4000, syncMeanMs: 100, under: snapDirectory });
   const leader = story.leader();
   if (leader !== 0) story.flood(leader, 250);
@@ -353,6 +399,40 @@ function* newTerm(story: Story, member: number): Script {
   story.ask('moveLeader', heir, leader);
   yield* story.sleepBetween(20, 500);
   story.releaseDisk(member);
+}
+
+/** It is asked to end in the midst of its work. */
+function* cleanStop(story: Story, member: number): Script {
+  if (!story.stop(member)) return;
+  yield* story.untilDown(member, 10_000);
+  yield* comeBack(story, member);
+}
+
+function clientsOf(story: Story): number[] {
+  return Array.from({ length: story.clientCount }, (_, at) => story.endpointOfClient(at + 1));
+}
+
+/** It does what it is asked, and for a while no client hears of that. What it has just said still arrives. */
+function* lostAnswers(story: Story, member: number): Script {
+  const clients = clientsOf(story);
+  if (clients.length === 0) return;
+  yield* story.sleep(2);
+  story.cutOneWay([member], clients);
+  yield* story.sleepBetween(20, 500);
+  story.release([member], clients);
+}
+
+/** A follower misses its leader while nobody writes. So its log stays up to date, and only the others' loyalty keeps it from being elected. */
+function* idleDoubter(story: Story, member: number): Script {
+  const [clients, { members }, [doubter]] = [clientsOf(story), story, story.some(1, story.followers())];
+  if (story.leader() !== member || doubter === undefined || clients.length === 0) return;
+  story.cutOneWay(clients, members);
+  yield* story.sleep(50);
+  story.cutOneWay([member], [doubter]);
+  // Longer than any election timeout.
+  yield* story.sleep(2100);
+  story.release([member], [doubter]);
+  story.release(clients, members);
 }
 
 /** Its watchers go on elsewhere, from the midst of what they were being told. */

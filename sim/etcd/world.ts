@@ -46,6 +46,8 @@ export class World extends AnyWorld {
   readonly wireMode: boolean;
   /** How often a member has called something durable, by the kind of moment. */
   readonly durableMoments = new Map<string, number>();
+  /** What has come since then has met no trouble, by the last look at duties. A start or a new member does not wait for that. */
+  calmFromNs = Infinity;
   /** Told of what members do that makes them vulnerable. */
   onMoment: (moment: Moment, member: number) => void = () => undefined;
 

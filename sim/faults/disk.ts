@@ -77,9 +77,9 @@ const disk = fault('disk', {
       action.syncMinNs + action.syncMeanNs,
     )}${action.lyingSync ? ', and lies' : ''}`,
   flag(actions) {
-    const [{ lyingSync, syncMeanNs }] = actions;
+    const [{ lyingSync, syncMinNs, syncMeanNs }] = actions;
     if (lyingSync) return { long: `disks of ${namesIn(actions)} lie about fsync`, short: 'lying disks' };
-    const takes = durationText(syncMeanNs);
+    const takes = durationText(syncMinNs + syncMeanNs);
     return { long: `fsync takes ${takes} on ${namesIn(actions)}`, short: `fsync ${takes}` };
   },
   milder(action) {

@@ -15,7 +15,13 @@
 import type { BugId } from '../../core/bugs.ts';
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import type { VirtualDisk } from '../world/disk/disk.ts';
-import type { AtlasMode, CrashMode, DamageKind, DiskFaultSettings } from '../world/disk/faults.ts';
+import type {
+  AtlasMode,
+  CrashMode,
+  DamageKind,
+  DiskFaultSettings,
+  DiskLatency,
+} from '../world/disk/faults.ts';
 import type { LinkParameters, VirtualNetwork } from '../world/network.ts';
 import type { RandomStream } from '../world/random.ts';
 
@@ -331,6 +337,7 @@ export interface Nemesis {
 /** What a story may see of a member's disk. */
 export interface DiskView {
   readonly faults: DiskFaultSettings;
+  readonly latency: DiskLatency;
   readonly stalled: boolean;
   readonly usedSpaceBytes: number;
   /** A sync failed, and the page cache still shows what it did not write. */

@@ -52,9 +52,10 @@ function methodsOf(channel: Channel<Author>, builtIn: BuiltIn, resetGlobals: () 
     },
     disk(machine: number) {
       const { disk } = run.machine(machine);
-      const { faults, stalled, usedSpaceBytes, hidesLoss, hasLied } = disk;
+      const { faults, latency, stalled, usedSpaceBytes, hidesLoss, hasLied } = disk;
       return {
         faults,
+        latency,
         stalled,
         usedSpaceBytes,
         hidesLoss,

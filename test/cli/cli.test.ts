@@ -68,7 +68,7 @@ describe('detcd', () => {
       'run',
       'power-failure',
       '--seed',
-      '1',
+      '2',
       '--members',
       '3',
       '--duration',

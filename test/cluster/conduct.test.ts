@@ -2,9 +2,11 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { type ErrorResponse, errors } from '../../core/api/errors.ts';
 import type { RequestOp } from '../../core/api/kv.ts';
 import type { ClientRequest } from '../../core/api/rpcs.ts';
+import type { WatchRequest } from '../../core/api/watch.ts';
 import { type ByteString, emptyByteString, fromText } from '../../core/base/bytes.ts';
 import { nodeId, requestId } from '../../core/base/ids.ts';
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
+import type { WatchOptions } from '../../core/client/api.ts';
 import { Calls } from '../../core/client/calls.ts';
 import { Keepers } from '../../core/client/keepers.ts';
 import { Watches } from '../../core/client/watches.ts';
@@ -13,14 +15,17 @@ import { MemoryStorage } from '../../core/raft/log.ts';
 import { type Message, MessageType } from '../../core/raft/message.ts';
 import { RawNode } from '../../core/raft/node.ts';
 import { LeaseClock } from '../../core/server/leases.ts';
-import { MaintenanceRequests, Versions } from '../../core/server/maintenance.ts';
+import { Corruption, MaintenanceRequests, Versions } from '../../core/server/maintenance.ts';
 import { Member } from '../../core/server/member.ts';
+import { type Invocation, PeerLinks } from '../../core/server/pending.ts';
 import { RaftLoop } from '../../core/server/raft_loop.ts';
 import { ClientRequests } from '../../core/server/requests.ts';
 import { Running } from '../../core/server/running.ts';
 import { SnapshotMaker } from '../../core/server/snapshots.ts';
+import { Watches as MemberWatches } from '../../core/server/watches.ts';
 import { Backend, ConsistentIndex } from '../../core/storage/backend/backend.ts';
 import { Freelist } from '../../core/storage/backend/database.ts';
+import { SnapDbs } from '../../core/storage/snap/snap_db.ts';
 import { Snapshotter } from '../../core/storage/snap/snapshotter.ts';
 import { Wal } from '../../core/storage/wal/wal.ts';
 import { PermissionCache } from '../../core/store/auth/permissions.ts';
@@ -36,6 +41,8 @@ import { Attempts, BookedTokens } from '../../sim/etcd/answers.ts';
 import { type OpenRun, openRun, runScenario } from '../../sim/etcd/run.ts';
 import { finale } from '../../sim/etcd/finale.ts';
 import type { Scenario } from '../../sim/etcd/scenario.ts';
+import type { Story } from '../../sim/faults/story.ts';
+import type { Script } from '../../sim/world/script.ts';
 import { troubled } from './one_trouble.ts';
 
 const calm = troubled(
@@ -109,6 +116,8 @@ it('a watch that falls silent is told at the end', () => {
 
 describe('a mistake that has done no harm yet', () => {
   afterEach(() => void vi.restoreAllMocks());
+
+  type Route = (this: unknown, invocation: Invocation) => unknown;
 
   const nothing = (): undefined => undefined;
   const requests = ClientRequests.prototype as unknown as Record<
@@ -569,6 +578,183 @@ describe('a mistake that has done no harm yet', () => {
     );
   });
 
+  it('followers that never hear of each other', () => {
+    expect(found(8, { members: 3 })).toBe('');
+    vi.spyOn(PeerLinks.prototype, 'due').mockReturnValue([]);
+    expect(found(8, { members: 3 })).toMatch(/^duties: for 1 s n\d hears nothing of n\d, and all is well/);
+  });
+
+  describe('in a change of the members', () => {
+    const changing = (change: (story: Story, leader: number) => Script): Partial<Scenario> => ({
+      members: 3,
+      spares: 1,
+      *nemesis(story) {
+        yield* story.sleep(9000);
+        yield* change(story, story.leader());
+      },
+    });
+
+    it.each(['addLearner', 'removeMember'] as const)('%s is taken while a voter is silent', (request) => {
+      const risky = changing(function* (story, leader) {
+        const [down = 0, up = 0] = story.followers();
+        story.crash(down);
+        yield* story.sleep(3000);
+        story.ask(request, request === 'addLearner' ? 4 : up, leader);
+      });
+      expect(found(15, risky)).toBe('');
+      vi.spyOn(PeerLinks.prototype, 'connectedSince').mockReturnValue(true);
+      expect(found(15, risky)).toMatch(/^neededRefusals: n\d takes a member \w+ .*unhealthy cluster/);
+    });
+
+    const unstarted = changing(function* (story, leader) {
+      yield* story.admin('addLearner', 4, leader);
+      story.ask('promoteMember', 4, leader);
+    });
+
+    it('it is refused while all is well', () => {
+      expect(found(12, unstarted)).toBe('');
+      vi.spyOn(PeerLinks.prototype, 'connectedSince').mockReturnValue(false);
+      expect(found(12, unstarted)).toMatch(/^neededRefusals: n\d refuses a member add .*unhealthy cluster/);
+    });
+
+    it('is none if who refuses has just started again', () => {
+      for (const waitMs of [0, 30, 60]) {
+        const bounced = changing(function* (story) {
+          const [follower = 0] = story.followers();
+          yield* story.sleep(1000 + waitMs);
+          yield* story.bounce(follower, 1, 'keep');
+          yield* story.sleep(30);
+          story.ask('addLearner', 4, follower);
+        });
+        expect(found(11, bounced)).toBe('');
+      }
+    });
+
+    it('is none if a voter has no machine', () => {
+      const workload: Scenario['workload'] = function* ({ etcd }) {
+        for (const host of ['a', 'b']) {
+          yield* etcd.sleep(9000);
+          yield* etcd.call({
+            kind: 'member_add',
+            member_add: { peerURLs: [fromText(`http://${host}:2380`)] },
+          });
+        }
+      };
+      expect(found(19, { members: 3, workload })).toBe('');
+    });
+
+    it('the promotion of a learner without entries is taken', () => {
+      const { route } = ClientRequests.prototype as unknown as { route: Route };
+      vi.spyOn(requests as unknown as { route: Route }, 'route').mockImplementation(function (
+        this: unknown,
+        invocation,
+      ) {
+        return invocation.request.kind === 'member_promote' ? undefined : route.call(this, invocation);
+      });
+      expect(found(12, unstarted)).toMatch(
+        /^neededRefusals: n\d takes a member promote .*in sync with leader/,
+      );
+    });
+  });
+
+  it('a half-made file that a start leaves lying', () => {
+    const leftBy = (): string => {
+      const run = openRun({ scenario: { ...calm, members: 1, workload: writer }, seed: '1' });
+      const { cluster } = run;
+      run.runUntil(nsPerSecond);
+      cluster.processes[0]?.disk.write('member/snap/db.tmp', 0, Uint8Array.of(1));
+      cluster.intervene({ kind: 'crash', member: 1, mode: 'keep' });
+      cluster.intervene({ kind: 'restart', member: 1 });
+      run.runUntil(9 * nsPerSecond);
+      return cluster.violations.map(({ sentence }) => sentence).join();
+    };
+    expect(leftBy()).toBe('');
+    vi.spyOn(SnapDbs.prototype, 'removeOrphans').mockReturnValue(0);
+    expect(leftBy()).toBe('for 4 s n1 keeps the half-made file db.tmp');
+  });
+
+  it('a leader that compares nobody’s data with its own', () => {
+    const comparing = { members: 3, member: { corruptCheckMs: 1000 } };
+    expect(found(9, comparing)).toBe('');
+    vi.spyOn(Corruption.prototype, 'onTimer').mockImplementation(nothing);
+    expect(found(9, comparing)).toMatch(/^housekeeping: for 5 s n\d has not compared its data/);
+  });
+
+  const watching = (options: WatchOptions): Partial<Scenario> => ({
+    *workload(client) {
+      yield* client.sleep(2500);
+      for (let i = 0; i < 3; i++) yield* client.put('a', 'b'.repeat(80));
+      yield* client.etcd.watch(options);
+      yield* client.sleep(5000);
+    },
+  });
+
+  it('an answer to a watch that is not split', () => {
+    const large = watching({ key: fromText('a'), start_revision: 1, fragment: true });
+    const small = { ...large, member: { watchResponseBytesMax: 100 } };
+    expect(found(4, small)).toBe('');
+    const { request } = MemberWatches.prototype as {
+      request: (this: unknown, id: number, it: WatchRequest) => void;
+    };
+    vi.spyOn(MemberWatches.prototype, 'request').mockImplementation(function (this: unknown, id, asked) {
+      request.call(
+        this,
+        id,
+        asked.kind === 'create' ? { ...asked, create: { ...asked.create, fragment: false } } : asked,
+      );
+    });
+    expect(found(4, small)).toMatch(/^boundedQueues: n1 has 243 bytes in one answer to a watch/);
+  });
+
+  it('a watch that is refused, and nobody is told', () => {
+    const empty = watching({ key: fromText('b'), range_end: fromText('a') });
+    expect(found(4, empty)).toBe('');
+    vi.spyOn(Watches.prototype as unknown as { triesNewToken(): boolean }, 'triesNewToken').mockReturnValue(
+      true,
+    );
+    expect(found(4, empty)).toMatch(/^duties: for 0.5 s c1 asks nobody for watch 1/);
+  });
+
+  it('a watch that is taken before the cluster has a version', () => {
+    const early: Partial<Scenario> = {
+      members: 3,
+      *workload({ etcd }) {
+        yield* etcd.watch({ key: fromText('a') });
+        yield* etcd.sleep(5000);
+      },
+    };
+    expect(found(3, early)).toBe('');
+    vi.spyOn(MemberWatches.prototype, 'open').mockImplementation(nothing);
+    expect(found(3, early)).toMatch(/^neededRefusals: n\d takes a watch that it must refuse/);
+  });
+
+  it('a compaction that a snapshot has ended is answered at once', () => {
+    const overtaken: Partial<Scenario> = {
+      members: 3,
+      member: { snapshotCount: 10, catchUpEntries: 1, compactionPauseMs: 5000, requestTimeoutMs: 2500 },
+      *nemesis(story) {
+        yield* story.sleep(3000);
+        if (story.leader() === 1) story.ask('moveLeader', 2, 1);
+        // n1 applies the compaction a second and a half after the others, and is sent a snapshot when only they are done.
+        yield* story.sleep(500);
+        story.cutOneWay([2, 3], [1], ['MsgApp']);
+        yield* story.sleep(2000);
+        story.heal();
+        yield* story.sleep(3600);
+        story.isolate(1);
+        story.flood(story.leader(), 50);
+        yield* story.sleep(100);
+        story.heal();
+      },
+      *workload({ etcd }) {
+        yield* etcd.sleep(4000);
+        const compact = { revision: 1, physical: true };
+        yield* etcd.call({ kind: 'compact', compact }, { endpoint: nodeId(1) });
+      },
+    };
+    expect(found(12, overtaken)).toBe('');
+  });
+
   it('a token that outlives its user', () => {
     const [name, password] = [fromText('root'), fromText('secret')];
     const other = fromText('u');
@@ -585,6 +771,20 @@ describe('a mistake that has done no harm yet', () => {
     expect(found(4, { workload })).toBe('');
     vi.spyOn(BookedTokens.prototype, 'invalidateUser').mockImplementation(nothing);
     expect(found(4, { workload })).toMatch(/^audited: on n1 a token of u has outlived his password/);
+  });
+
+  it('tokens that anybody can guess', () => {
+    const name = fromText('root');
+    const workload: Scenario['workload'] = function* ({ etcd }) {
+      yield* etcd.sleep(2500);
+      yield* etcd.call({ kind: 'user_add', user_add: { name, password: name } });
+      yield* etcd.call({ kind: 'user_grant_role', user_grant_role: { user: name, role: name } });
+      yield* etcd.call({ kind: 'auth_enable', auth_enable: {} });
+      for (let i = 0; i < 2; i++) yield* etcd.authenticate(name, name);
+    };
+    expect(found(4, { workload })).toBe('');
+    vi.spyOn(SimpleTokens.prototype, 'newSimpleToken').mockReturnValue(name);
+    expect(found(4, { workload })).toMatch(/^audited: on n1 two tokens differ only by their numbers/);
   });
 
   it('a right that outlives the role by which its user had it', () => {

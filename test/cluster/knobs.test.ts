@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { memberLimits } from '../../core/limits.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { requestOf } from '../../scenarios/cli/which_run.ts';
-import { checkKnobs, drawKnobs, knobNames } from '../../sim/etcd/knobs.ts';
+import { checkKnobs, drawKnobs, knobNames, memberSettingsOf } from '../../sim/etcd/knobs.ts';
 import { etcd, runScenario } from '../../sim/etcd/run.ts';
 import type { Scenario } from '../../sim/etcd/scenario.ts';
 import { StoryError } from '../../sim/faults/story.ts';
@@ -35,6 +35,11 @@ describe('knobs', () => {
 
   it('are there for every bound that a member is given', () => {
     expect(knobNames).toEqual(expect.arrayContaining(Object.keys(memberLimits)));
+  });
+
+  it('switch checkpoints of leases on by their interval', () => {
+    expect(memberSettingsOf({ leaseCheckpointMs: 1000 }).leaseCheckpoints).toBe(true);
+    expect(memberSettingsOf({ clientTimeoutMs: 300 })).toEqual({});
   });
 
   it('stand in the run and replay from there, also where fewer are left than the seed draws', () => {

@@ -39,6 +39,20 @@ it.each([
   expect(Array.from({ length: 30 }, (_, at) => at + 1).some(isStruck)).toBe(true);
 });
 
+it.each([
+  ['a member is asked to end', (each: Intervention) => each.kind === 'stop'],
+  ['answers are lost', (each: Intervention) => each.kind === 'cut' && each.to.join() === '4'],
+  [
+    'nobody writes while a follower doubts',
+    (each: Intervention) => each.kind === 'cut' && each.from.join() === '4',
+  ],
+])('in some runs %s', (_what, isIt) => {
+  const calm = troubled(function* () {}, { durationMs: 6000, clients: 1, strikes: true });
+  const isStruck = (seed: number): boolean =>
+    runScenario({ scenario: calm, seed: String(seed) }).info.interventions.some(isIt);
+  expect(Array.from({ length: 60 }, (_, at) => at + 1).some(isStruck)).toBe(true);
+});
+
 it.each(['member/wal/', '/member/wal', './member', ''])('"%s" is refused as a slow folder', (under) => {
   const scenario = troubled(function* (story) {
     yield* story.sleep(1);
