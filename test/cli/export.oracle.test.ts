@@ -7,7 +7,8 @@ import { detcdHere } from './run_here.ts';
 
 interface Pair {
   readonly key: string;
-  readonly value: string;
+  /** The gateway leaves an empty one out. */
+  readonly value?: string;
   readonly mod_revision: string;
 }
 
@@ -15,7 +16,7 @@ describe.skipIf(!hasEtcd)("a simulated member's directory in a real etcd", () =>
   let folder = '';
   beforeAll(() => {
     folder = mkdtempSync(join(tmpdir(), 'detcd-export-'));
-    const sizes = ['--members', '3', '--clients', '2', '--duration', '4s'];
+    const sizes = ['--members', '3', '--clients', '3', '--duration', '4s'];
     detcdHere('run', 'rolling-restart', '--seed', '2', ...sizes, '--out', join(folder, 'run'));
   });
   afterAll(() => rmSync(folder, { recursive: true }));
@@ -37,7 +38,7 @@ describe.skipIf(!hasEtcd)("a simulated member's directory in a real etcd", () =>
       const { kvs = [] } = (await etcd.call('kv/range', { key: btoa('\0'), range_end: btoa('\0') })) as {
         kvs?: Pair[];
       };
-      return kvs.map(({ key, value, mod_revision }) => `${atob(key)}=${atob(value)} at ${mod_revision}`);
+      return kvs.map(({ key, value = '', mod_revision }) => `${atob(key)}=${atob(value)} at ${mod_revision}`);
     });
   }
 

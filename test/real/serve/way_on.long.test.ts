@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
-import { cpSync, readdirSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, readdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { readFlags } from '../../../core/real/config/flags.ts';
 import { serveConfigOf } from '../../../core/real/config/serve_config.ts';
@@ -33,7 +34,7 @@ async function refusalOf(name: string, damage: (member: string) => void): Promis
   const failed = new Promise<string>((resolve) => (fail = resolve));
   try {
     const served = await serve(config, { writeLog: () => undefined, onFailed: fail });
-    const reason = await failed;
+    const reason = await Promise.race([failed, sleep(30_000, 'it has started', { ref: false })]);
     await served.stop();
     return reason;
   } catch (error) {
@@ -63,7 +64,9 @@ const logIn = (member: string): string => join(member, 'wal', readdirSync(join(m
 describe('a member that does not start says how to go on', () => {
   it('when its log was cut below what its database has: from the database', async () => {
     const refusal = await refusalOf('cut', (member) => {
-      truncateSync(logIn(member), statSync(logIn(member)).size - 100);
+      // Behind its records a log has zeros.
+      const end = readFileSync(logIn(member)).findLastIndex((byte) => byte !== 0);
+      truncateSync(logIn(member), end - 100);
     });
     expect(refusal).toMatch(
       /^the member can't start on .*cut: wal: (?:gap|torn) .* Its database is whole: make a new/,
