@@ -12,7 +12,7 @@ const notesTexts = `
   proto.fillRect = function (...args) { box = args; return fillRect.apply(this, args); };
   proto.fillText = function (text, x, y) { window.texts.set(text, { x, y, box }); return fillText.apply(this, arguments); };`;
 
-const broken = 'scenario=leader-isolated&seed=3&bugs=local-reads';
+const broken = 'scenario=leader-isolated&seed=34&bugs=local-reads';
 
 interface DrawnText {
   readonly x: number;
@@ -60,7 +60,9 @@ describePage('what is written on the page', (stage) => {
     await page.setViewportSize({ width: 1024, height: 700 });
     await page.keyboard.press('v');
     await drawn(page);
-    const { x, y, box } = (await texts(page)).get('role add') as DrawnText;
+    const dashed = [...(await texts(page))].find(([text]) => text.startsWith('put f = c1.52'));
+    if (dashed === undefined) throw new Error('the put without an answer has no words');
+    const { x, y, box } = dashed[1];
     expect(box[0]).toBeLessThanOrEqual(x);
     expect(box[0] + box[2]).toBeGreaterThan(x + 40);
     expect(Math.abs(box[1] + box[3] / 2 - y)).toBeLessThan(2);

@@ -31,14 +31,14 @@ describePage('the page keeps what it shows in its place', (stage) => {
 
   it('a red run opens with what led to it, and that stays while one goes from cause to cause', async () => {
     const { page, errors } = await stage.browser.open(
-      `${stage.home}#scenario=leader-isolated&seed=3&bugs=local-reads`,
+      `${stage.home}#scenario=leader-isolated&seed=34&bugs=local-reads`,
     );
     const causes = page.locator('.why .jump');
     await causes.filter({ hasText: 'does not know it' }).click();
     expect((await causes.allTextContents()).join('\n')).toMatch(
-      /The network is cut.*is leader in term 7, and n5 does not know it.*n5 answers, still as leader of term 6/s,
+      /The network is cut.*is leader in term 8, and n2 does not know it.*n2 answers, still as leader of term 7/s,
     );
-    expect(await page.locator('.inspector .sentence').first().textContent()).toMatch(/is leader in term 7/);
+    expect(await page.locator('.inspector .sentence').first().textContent()).toMatch(/is leader in term 8/);
     expect(await page.locator('.why [aria-current=true]').isVisible()).toBe(true);
     await page.keyboard.press('.');
     expect(await page.locator('.why').isVisible()).toBe(false);

@@ -57,22 +57,22 @@ describePage('docs/TOUR.md', (stage) => {
     await show.click();
     await drawn(page);
     expect(await panel.innerText()).toMatch(/Illegal: get\(key\d\)/);
-    expect(await label(page, 'n5')).toBe('n5 leader t6');
-    expect(await label(page, 'n3')).toBe('n3 leader t7');
-    told('**n5, leader, term 6**', '**n3, leader, term 7**');
+    expect(await label(page, 'n2')).toBe('n2 leader t7');
+    expect(await label(page, 'n3')).toBe('n3 leader t8');
+    told('**n2, leader, term 7**', '**n3, leader, term 8**');
     await picture(page, 'tour-2');
 
     // 3. Who answered.
-    expect(await panel.innerText()).toMatch(/n5 gets the request\s+\+[\d.]+ \S+\s+n5 answers/);
-    told('_n5 gets the request_, _n5 answers_');
+    expect(await panel.innerText()).toMatch(/n2 gets the request\s+\+[\d.]+ \S+\s+n2 answers/);
+    told('_n2 gets the request_, _n2 answers_');
     await page.keyboard.press(']');
-    expect(await panel.innerText()).toMatch(/client request from c4 to n5/);
+    expect(await panel.innerText()).toMatch(/client request from c3 to n2/);
     await page.keyboard.press('m');
-    expect(await panel.innerText()).toMatch(/n5 at this moment\s+role\s+leader\s+term\s+6/);
-    expect(await panel.innerText()).toMatch(/caused \]\s+\+0 ns\s+client response from n5 to c4/);
+    expect(await panel.innerText()).toMatch(/n2 at this moment\s+role\s+leader\s+term\s+7/);
+    expect(await panel.innerText()).toMatch(/caused \]\s+\+0 ns\s+client response from n2 to c3/);
     await page.keyboard.press('z');
     await drawn(page);
-    expect(await page.locator('.axis').first().textContent()).toMatch(/28\.829\d* s/);
+    expect(await page.locator('.axis').first().textContent()).toMatch(/22\.87\d* s/);
     await picture(page, 'tour-3');
 
     // 4. The cause.
@@ -97,14 +97,14 @@ describePage('docs/TOUR.md', (stage) => {
 
   it('has a picture for the README', async () => {
     // The election that made the read of the tour stale, near enough to see every message.
-    const view = 'scenario=leader-isolated&seed=3&bugs=local-reads&from=27998000000&to=28019000000';
+    const view = 'scenario=leader-isolated&seed=34&bugs=local-reads&from=22134000000&to=22155000000';
     const { page, errors } = await stage.browser.open(`${stage.home}?theme=dark#${view}`, {
       reducedMotion: 'reduce',
     });
     await page.setViewportSize({ width: 1600, height: 900 });
     await page.waitForSelector('.verdict.violated');
     for (let i = 0; i < 3; i++) await page.keyboard.press('e'); // oxlint-disable-line no-await-in-loop
-    expect(await page.locator('.sentence').innerText()).toBe('n3 is leader in term 7');
+    expect(await page.locator('.sentence').innerText()).toBe('n3 is leader in term 8');
     await picture(page, 'timeline');
     expect(errors).toEqual([]);
     await page.close();

@@ -35,7 +35,7 @@ const brokenRuns = [
   },
   {
     scenario: 'leader-isolated',
-    href: '#scenario=leader-isolated&seed=3&bugs=local-reads',
+    href: '#scenario=leader-isolated&seed=34&bugs=local-reads',
     name: later('leader-isolated, a stale read'),
     words: later(
       'A leader that was cut off goes on answering reads by itself, with a planted bug: find out why in three minutes.',
@@ -90,7 +90,7 @@ export function startPage(
       more.append(
         h(
           'a',
-          { href: '#scenario=leader-isolated&seed=3&bugs=local-reads' },
+          { href: '#scenario=leader-isolated&seed=34&bugs=local-reads' },
           t`A stale read: find out why in three minutes`,
         ),
         h('a', { href: '#live=on' }, t`An empty cluster, live`),
