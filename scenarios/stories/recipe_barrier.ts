@@ -11,7 +11,15 @@ import {
 import type { Scenario, Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
 import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, counted, nameOf, recipeTroubles, Topic, troubleWords } from '../workloads/recipes.ts';
+import {
+  checkOf,
+  counted,
+  nameOf,
+  recipeTroubles,
+  Topic,
+  troubleWords,
+  withoutGaps,
+} from '../workloads/recipes.ts';
 
 const ttlSeconds = 2;
 /** Participants of every round: clients 1 to 3. Client 4 keeps the gate before each round. */
@@ -173,7 +181,7 @@ function judgeBarrier(observed: Observed): ScenarioCheck[] {
   ];
 }
 
-export const recipeBarrier: Scenario = {
+export const recipeBarrier: Scenario = withoutGaps({
   name: 'recipe-barrier',
   sentence: `Three clients work in rounds that all begin and all end together, behind a gate that a fourth opens and closes, ${troubleWords}; some die while they wait, and come again.`,
   members: 3,
@@ -189,4 +197,4 @@ export const recipeBarrier: Scenario = {
     },
   ],
   judge: judgeBarrier,
-};
+});

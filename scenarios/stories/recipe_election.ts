@@ -12,7 +12,15 @@ import {
 import type { Scenario, Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
 import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, counted, nameOf, recipeTroubles, Topic, troubleWords } from '../workloads/recipes.ts';
+import {
+  checkOf,
+  counted,
+  nameOf,
+  recipeTroubles,
+  Topic,
+  troubleWords,
+  withoutGaps,
+} from '../workloads/recipes.ts';
 
 const ttlSeconds = 2;
 const electionName = bytes('election');
@@ -144,7 +152,7 @@ function judgeElection(observed: Observed): ScenarioCheck[] {
   ];
 }
 
-export const recipeElection: Scenario = {
+export const recipeElection: Scenario = withoutGaps({
   name: 'recipe-election',
   sentence: `Clients campaign, lead, proclaim and resign, and one watches who leads, ${troubleWords}; some leaders sleep through their lease and proclaim all the same.`,
   members: 3,
@@ -163,4 +171,4 @@ export const recipeElection: Scenario = {
     },
   ],
   judge: judgeElection,
-};
+});

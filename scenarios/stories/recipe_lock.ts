@@ -1,8 +1,8 @@
 import type { Scenario } from '../../sim/etcd/scenario.ts';
-import { recipeTroubles, troubleWords } from '../workloads/recipes.ts';
+import { recipeTroubles, troubleWords, withoutGaps } from '../workloads/recipes.ts';
 import { exclusionOf, judgeLock, lockWorkload } from '../workloads/recipes_lock.ts';
 
-export const recipeLock: Scenario = {
+export const recipeLock: Scenario = withoutGaps({
   name: 'recipe-lock',
   sentence: `Clients take turns with a lock and write to what it protects, ${troubleWords}; some sleep through their lease and write all the same.`,
   members: 3,
@@ -18,4 +18,4 @@ export const recipeLock: Scenario = {
     { goal: 'the fence refused a stale holder', when: (_, observed) => exclusionOf(observed).refused > 0 },
   ],
   judge: judgeLock,
-};
+});

@@ -1,8 +1,8 @@
 import type { Scenario } from '../../sim/etcd/scenario.ts';
-import { recipeTroubles, troubleWords } from '../workloads/recipes.ts';
+import { recipeTroubles, troubleWords, withoutGaps } from '../workloads/recipes.ts';
 import { judgePriorityQueue, priorityQueue, queueFacts, queueWorkload } from '../workloads/recipes_queue.ts';
 
-export const recipePriorityQueue: Scenario = {
+export const recipePriorityQueue: Scenario = withoutGaps({
   name: 'recipe-priority-queue',
   sentence: `Two clients put more and less urgent items into a queue and two take the most urgent out, ${troubleWords}.`,
   members: 3,
@@ -16,4 +16,4 @@ export const recipePriorityQueue: Scenario = {
   ],
   windDownMs: 60_000,
   judge: judgePriorityQueue,
-};
+});

@@ -1,8 +1,8 @@
 import type { Scenario } from '../../sim/etcd/scenario.ts';
-import { recipeTroubles, troubleWords } from '../workloads/recipes.ts';
+import { recipeTroubles, troubleWords, withoutGaps } from '../workloads/recipes.ts';
 import { fifoQueue, judgeQueue, queueFacts, queueWorkload } from '../workloads/recipes_queue.ts';
 
-export const recipeQueue: Scenario = {
+export const recipeQueue: Scenario = withoutGaps({
   name: 'recipe-queue',
   sentence: `Two clients fill a queue and two empty it, ${troubleWords}; consumers crash with an item in their hands and come back.`,
   members: 3,
@@ -19,4 +19,4 @@ export const recipeQueue: Scenario = {
   ],
   windDownMs: 60_000,
   judge: judgeQueue,
-};
+});

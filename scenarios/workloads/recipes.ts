@@ -1,9 +1,10 @@
 /**
- * What the stories of recipes share: notes of one topic with one type, how what was noted becomes a check, and the troubles that all of
- * them are put through.
+ * What the stories of recipes share: notes of one topic with one type, how what was noted becomes a check, a promise of all who wait,
+ * and the troubles that all of them are put through.
  */
+import type { EtcdClient, Outcome, Task } from '../../core/client/api.ts';
 import type { RecipeViolation } from '../../sim/checkers/recipes/recipe.ts';
-import type { WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { Scenario, WorkloadClient } from '../../sim/etcd/scenario.ts';
 import { type Story, usualDisk } from '../../sim/faults/story.ts';
 import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
@@ -58,6 +59,58 @@ export function counted(count: number, thing: string): string {
 
 export function nameOf({ client }: { readonly client: number }): string {
   return `c${client}`;
+}
+
+const watching = new Topic<{ readonly read: number; readonly from: number }>('recipe-watching');
+
+/**
+ * The story of a recipe that reads, and then waits for a change. If its watch begins later than behind what it has read, it sleeps through what
+ * happened between. The gap is a millisecond and the sleeper only seems slow, so it is the gap that is asked about.
+ */
+export function withoutGaps(scenario: Scenario & Required<Pick<Scenario, 'workload' | 'judge'>>): Scenario {
+  return {
+    ...scenario,
+    workload: (client) =>
+      scenario.workload(Object.assign(Object.create(client) as WorkloadClient, { etcd: noting(client) })),
+    judge: (observed) => [...scenario.judge(observed), judgeGaps(observed)],
+  };
+}
+
+function noting(client: WorkloadClient): EtcdClient {
+  const { etcd } = client;
+  let read = 0;
+  function* reading<Response extends { readonly header: { readonly revision: number } }>(
+    call: Task<Outcome<Response>>,
+  ): Task<Outcome<Response>> {
+    const outcome = yield* call;
+    if (outcome.status === 'ok') read = Math.max(read, outcome.response.header.revision);
+    return outcome;
+  }
+  return {
+    ...etcd,
+    get: (key, options) => reading(etcd.get(key, options)),
+    range: (request, options) => reading(etcd.range(request, options)),
+    txn: (request, options) => reading(etcd.txn(request, options)),
+    watch(options) {
+      watching.note(client, { read, from: options.start_revision ?? 0 });
+      return etcd.watch(options);
+    },
+  };
+}
+
+function judgeGaps(observed: Observed): ScenarioCheck {
+  const waits = watching.of(observed);
+  return {
+    name: 'waiters miss nothing',
+    guarantee: 'who reads and then waits, watches from the revision after the read (etcd: waitDelete)',
+    detail: `${waits.length} watches`,
+    violations: waits
+      .filter(({ data: { read, from } }) => from === 0 || from > read + 1)
+      .map((wait) => ({
+        sentence: `${nameOf(wait)} has read revision ${wait.data.read}, and does not watch from the next`,
+        atNs: wait.ns,
+      })),
+  };
 }
 
 type Trouble = (story: Story) => Script;

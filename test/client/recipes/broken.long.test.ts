@@ -37,6 +37,7 @@ import { recipePriorityQueue } from '../../../scenarios/stories/recipe_priority_
 import { recipeQueue } from '../../../scenarios/stories/recipe_queue.ts';
 import { metadataWorkload, recipeSelfMetadata } from '../../../scenarios/stories/recipe_self_metadata.ts';
 import { bankWorkload, recipeStm } from '../../../scenarios/stories/recipe_stm.ts';
+import { withoutGaps } from '../../../scenarios/workloads/recipes.ts';
 import { lockParts, lockWorkload } from '../../../scenarios/workloads/recipes_lock.ts';
 import { fifoQueue, queueWorkload } from '../../../scenarios/workloads/recipes_queue.ts';
 import { runScenario } from '../../../sim/etcd/run.ts';
@@ -80,6 +81,23 @@ describe('a broken recipe is found by its scenario', () => {
     };
     const workload = lockWorkload({ ...lockParts, write });
     expect(caught(recipeLock, workload, 'the fence refuses stale holders')).toBe(true);
+  });
+
+  it.each([
+    ['from now on', undefined],
+    ['from one revision too late', 2],
+  ])('a waiter that watches %s', (_what, ahead) => {
+    const scenario = withoutGaps({
+      ...recipeLock,
+      judge: () => [],
+      *workload({ etcd }) {
+        const key = bytes('gate');
+        let got = yield* etcd.get(key);
+        while (got.status !== 'ok') got = yield* etcd.get(key);
+        yield* etcd.watch(ahead ? { key, start_revision: got.response.header.revision + ahead } : { key });
+      },
+    });
+    expect(caught(scenario, scenario.workload, 'waiters miss nothing')).toBe(true);
   });
 
   it('an election that everybody wins', () => {
