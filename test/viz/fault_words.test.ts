@@ -66,6 +66,12 @@ const told: readonly (readonly [InterventionAction, string, string, boolean])[] 
     false,
   ],
   [{ kind: 'disarm', member: 1 }, 'failpoints of n1 are armed no more', 'disarm n1', true],
+  [
+    { kind: 'disk', member: 2, syncMinNs: 400 * ms, syncMeanNs: 100 * ms, lyingSync: false },
+    'fsync takes 500 ms on n2',
+    'fsync 500 ms',
+    false,
+  ],
 ];
 
 describe('faults in words', () => {
