@@ -158,12 +158,14 @@ const copiedBySetMin = 64;
 
 /** Copies bytes[start, end) to `into` at `at`, where there must be room. */
 export function copyBytes(bytes: Uint8Array, start: number, end: number, into: Uint8Array, at: number): void {
-  if (end - start >= copiedBySetMin) into.set(bytes.subarray(start, end), at);
+  if (end - start === bytes.length) into.set(bytes, at);
+  else if (end - start >= copiedBySetMin) into.set(bytes.subarray(start, end), at);
   else for (let i = start; i < end; i++) into[at + i - start] = bytes[i] as number;
 }
 
-export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
-  if (a.length !== b.length) return false;
+/** Whether `a` is the first `length` bytes of `b`. */
+export function equalBytes(a: Uint8Array, b: Uint8Array, length = b.length): boolean {
+  if (a.length !== length) return false;
   for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false;
   return true;
 }

@@ -9,7 +9,8 @@ export class ProtobufError extends Error {
   override readonly name = 'ProtobufError';
 }
 
-const initialCapacity = 256;
+/** V8 keeps up to so many bytes in its own heap; more cost a call of the system's allocator. */
+const initialCapacity = 64;
 
 /** Appends fields to one growing buffer. Reuse a writer with `reset()`: `finish()` copies the bytes out. */
 export class ProtobufWriter {
@@ -24,24 +25,25 @@ export class ProtobufWriter {
     const needed = this.length + bytes;
     if (needed <= this.buffer.length) return;
     const grown = new Uint8Array(Math.max(needed, this.buffer.length * 2));
-    grown.set(this.buffer.subarray(0, this.length));
+    grown.set(this.buffer);
     this.buffer = grown;
   }
 
   /** A bare varint. Negative numbers take ten bytes, as int64 does in protobuf. */
   rawVarint(value: number): void {
     // Most are: tags, lengths, flags.
-    if ((value & 0x7f) === value && this.length < this.buffer.length) {
-      this.buffer[this.length++] = value;
-      return;
-    }
+    if ((value & 0x7f) === value && this.length < this.buffer.length) this.buffer[this.length++] = value;
+    else this.longVarint(value);
+  }
+
+  private longVarint(value: number): void {
     if (!Number.isSafeInteger(value))
       throw new AssertionError(`varint: expected an integer within 2^53, got ${value}`);
     this.reserve(10);
     if (value < 0) return this.negativeVarint(value);
     let rest = value;
     while (rest >= 0x10000000) {
-      this.buffer[this.length++] = (rest % 128) | 0x80;
+      this.buffer[this.length++] = (rest & 0x7f) | 0x80;
       rest = Math.floor(rest / 128);
     }
     while (rest >= 0x80) {
@@ -179,7 +181,7 @@ export class ProtobufReader {
     if (this.at >= this.end) return false;
     const tag = this.rawVarint();
     this.field = Math.floor(tag / 8);
-    this.wireType = tag % 8;
+    this.wireType = tag & 7;
     if (this.field === 0) throw new ProtobufError(`field 0 at byte ${this.at}`);
     return true;
   }
@@ -190,11 +192,31 @@ export class ProtobufReader {
   }
 
   private rawVarint(): number {
-    const first = this.byte();
-    if (first < 0x80) return first;
-    let value = first & 0x7f;
-    let scale = 128;
-    for (let i = 1; i < 10; i++) {
+    const short = this.shortVarint();
+    return short >= 0 ? short : this.longVarint();
+  }
+
+  /**
+   * One of up to four bytes; else -1, and nothing is read. Apart from longer ones: where V8 has once seen a large number it makes doubles of all, and
+   * then every object that holds a term, an index or a revision has a box for it.
+   */
+  private shortVarint(): number {
+    const { buffer, end } = this;
+    let value = 0;
+    for (let { at } = this, shift = 0; at < end && shift < 28; shift += 7) {
+      const byte = buffer[at++] as number;
+      value |= (byte & 0x7f) << shift;
+      if (byte >= 0x80) continue;
+      this.at = at;
+      return value;
+    }
+    return -1;
+  }
+
+  private longVarint(): number {
+    let value = 0;
+    let scale = 1;
+    for (let i = 0; i < 10; i++) {
       const byte = this.byte();
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) {
@@ -254,11 +276,11 @@ export class ProtobufReader {
   /** A varint below 2^53, -1 if it is larger; without a bigint, which costs many times more. */
   private smallVarint(): number {
     this.expect(0);
-    const first = this.byte();
-    if (first < 0x80) return first;
-    let value = first & 0x7f;
-    let scale = 128;
-    for (let i = 1; i < 8; i++) {
+    const short = this.shortVarint();
+    if (short >= 0) return short;
+    let value = 0;
+    let scale = 1;
+    for (let i = 0; i < 8; i++) {
       const byte = this.byte();
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) return value <= Number.MAX_SAFE_INTEGER ? value : -1;

@@ -39,7 +39,7 @@ export function makeEntry(
 export class SharedByEntry<Value> {
   private readonly derive: (entry: Entry) => Value;
   private readonly entries: (Entry | undefined)[] = new Array<undefined>(sharedEntries).fill(undefined);
-  private readonly values: Value[] = [];
+  private readonly values = new Array<Value>(sharedEntries);
 
   constructor(derive: (entry: Entry) => Value) {
     this.derive = derive;

@@ -31,7 +31,7 @@ import { assertDefined, AssertionError } from '../base/assert.ts';
 import type { ByteString } from '../base/bytes.ts';
 import { noNode } from '../base/ids.ts';
 import { ProtobufError } from '../base/protobuf.ts';
-import { v2PathCostMax } from '../limits.ts';
+import { v2PathCostMax, sharedEntryBytesMax } from '../limits.ts';
 import { type Clock, DiskError, type Failpoint, FailpointCrash } from '../ports.ts';
 import { type ConfState, emptyConfState, type Entry, EntryType, SharedByEntry } from '../raft/entry.ts';
 import { type ConfChange, ConfChangeType, isV2, makeConfChange } from '../raft/membership.ts';
@@ -107,7 +107,7 @@ export class Applier {
   private readonly failpoint: Failpoint<FailpointSite>;
   /** Only with the planted bug: a change of auth is saved without the position that it was made at (etcd issue 11651). */
   private readonly forgetsPlace: boolean;
-  /** Data of entries that came over a network and were read then: to read a large one takes as long as to write it. */
+  /** Data of large entries that came over a network and were read then: to read a large one takes as long as to write it. */
   private readonly known = new WeakMap<Uint8Array, RaftEntry>();
 
   constructor(host: ApplierHost) {
@@ -234,9 +234,9 @@ export class Applier {
     if (entry.type === EntryType.confChange)
       new Membership(ids).check(confChangeOf(entry, ids) as ConfChange);
     else if (entry.data.length > 0) {
-      const read = readRaftEntry(entry.data);
+      const read = entryRequests.of(entry);
       checkReadable(read);
-      this.known.set(entry.data, read);
+      if (entry.data.length > sharedEntryBytesMax) this.known.set(entry.data, read);
     }
   }
 

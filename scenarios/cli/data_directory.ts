@@ -8,10 +8,10 @@ import { ProtobufReader } from '../../core/base/protobuf.ts';
 import { type Disk, DiskError } from '../../core/ports.ts';
 import type { Entry } from '../../core/raft/entry.ts';
 import { ReadOnlyDisk } from '../../core/real/host/disk.ts';
+import { readEntry } from '../../core/raft/wire.ts';
 import { parseSnapName, Publisher, SnapError, Snapshotter } from '../../core/storage/snap/snapshotter.ts';
 import {
   formatSegmentName,
-  readWalEntry,
   RecordType,
   type SegmentName,
   SegmentReader,
@@ -174,7 +174,7 @@ class Walk {
     try {
       while (reader.next()) {
         replay.take(reader, this.crc);
-        if (reader.type === RecordType.entry) this.keep(readWalEntry(new ProtobufReader(reader.data)));
+        if (reader.type === RecordType.entry) this.keep(readEntry(new ProtobufReader(reader.data)));
         this.crc = reader.crc;
         records++;
         end = reader.offset;

@@ -117,7 +117,7 @@ class AnyCalls extends Traffic {
     // A new value among the last ones: some writes are told apart by their revisions alone.
     this.values.splice(0, 1, this.values[1] ?? bytes(''), bytes(this.value()));
     this.values.length = 2;
-    const drawn = this.withLease(anyClientRequest(this.random, { ...this.options(), kinds: [kind] }));
+    const drawn = this.withLease(anyClientRequest(this.random, { kinds: [kind], ...this.options() }));
     const request = this.mix === manyReads ? this.onlyReading(drawn) : drawn;
     if (kind === 'lease_keep_alive') yield* this.untilLate();
     const callNs = yield* etcd.now();
@@ -135,7 +135,7 @@ class AnyCalls extends Traffic {
   private onlyReading(request: ClientRequest): ClientRequest {
     if (request.kind !== 'txn') return request;
     const read = (): RequestOp => {
-      const drawn = anyClientRequest(this.random, { ...this.options(), kinds: ['range'] });
+      const drawn = anyClientRequest(this.random, { kinds: ['range'], ...this.options() });
       const { range } = drawn as Extract<RequestOp, { readonly kind: 'range' }>;
       return { kind: 'range', range: { ...range, serializable: this.random.chance(1, 2) } };
     };

@@ -118,7 +118,7 @@ export function historyOf(notes: Observed['notes']): readonly V2Operation[] {
     .map(({ client, data }) => {
       const invocation = data as Invocation;
       const answer = returned.get(invocation.id) ?? unanswered;
-      return { ...invocation, ...answer, process: invocation.id, client: `c${client}` };
+      return { process: invocation.id, client: `c${client}`, ...invocation, ...answer };
     });
 }
 

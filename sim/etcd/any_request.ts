@@ -76,26 +76,30 @@ const usualLeases = [1n, 2n, 3n, 4n, 5n];
 
 export function anyRequest(random: RandomStream, options: AnyRequestOptions = {}): AnyRequest {
   const kind = random.pick(options.kinds ?? usualKinds);
-  const isHostile = random.chance(options.hostilePercent ?? 0, 100);
-  const { grpcPath: path, request } = everyRpc[kind];
-  const schema = request as AnySchema;
-  for (;;) {
-    const bytes = new Draw(random, options, isHostile).message(schema);
-    if (isHostile || kind === 'watch' || kind === 'snapshot' || isLetIn(kind, bytes))
-      return { kind, path, bytes };
-  }
+  return { kind, path: everyRpc[kind].grpcPath, bytes: drawn(random, kind, options).bytes };
 }
 
-function isLetIn(kind: RequestKind, bytes: Uint8Array): boolean {
-  return validateRequest(decodeRequest(kind, bytes)) === null;
+/** `read`: as a member reads it, if that was needed to know that it would be let in. */
+function drawn(
+  random: RandomStream,
+  kind: AnyKind,
+  options: AnyRequestOptions,
+): { readonly bytes: Uint8Array; readonly read: ClientRequest | null } {
+  const isHostile = random.chance(options.hostilePercent ?? 0, 100);
+  for (;;) {
+    const bytes = new Draw(random, options, isHostile).message(everyRpc[kind].request as AnySchema);
+    const read = isHostile || kind === 'watch' || kind === 'snapshot' ? null : decodeRequest(kind, bytes);
+    if (read === null || validateRequest(read) === null) return { bytes, read };
+  }
 }
 
 /** One with a single answer, as a member here reads it. What its reader refuses is not drawn. */
 export function anyClientRequest(random: RandomStream, options: AnyRequestOptions = {}): ClientRequest {
   const kinds = (options.kinds ?? usualKinds).filter((kind) => kind !== 'watch' && kind !== 'snapshot');
   return readable(() => {
-    const { kind, bytes } = anyRequest(random, { ...options, kinds });
-    return decodeRequest(kind as RequestKind, bytes);
+    const kind = random.pick(kinds);
+    const { bytes, read } = drawn(random, kind, options);
+    return read ?? decodeRequest(kind, bytes);
   });
 }
 

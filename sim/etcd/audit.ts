@@ -18,7 +18,7 @@ import { isOfTheDisk } from '../../core/server/apply.ts';
 import { walDirectory } from '../../core/server/boot.ts';
 import type { MemberConfig } from '../../core/server/config.ts';
 import type { Member } from '../../core/server/member.ts';
-import { Alarms, memberJson, type MemberState } from '../../core/server/state.ts';
+import { Alarms, type MemberState } from '../../core/server/state.ts';
 import type { Backend } from '../../core/storage/backend/backend.ts';
 import { Buckets } from '../../core/storage/backend/bucket_names.ts';
 import { formatSegmentName } from '../../core/storage/wal/record.ts';
@@ -28,7 +28,12 @@ import { isValidPermission } from '../../core/store/auth/permissions.ts';
 import { type AuthState, namesOf, readAuthState, rootName } from '../../core/store/auth/records.ts';
 import type { AuthStore } from '../../core/store/auth/store.ts';
 import { decodeLease, type Lease } from '../../core/store/lease/lease.ts';
-import { noLease, parseRevisionKey } from '../../core/store/mvcc/revision.ts';
+import {
+  compareRevisions,
+  noLease,
+  parseRevisionKey,
+  type Revision,
+} from '../../core/store/mvcc/revision.ts';
 import type { MvccStore } from '../../core/store/mvcc/store.ts';
 import { inRange } from '../checkers/history/etcd_history.ts';
 import type { Guarantee } from '../checkers/linearizability/report.ts';
@@ -89,7 +94,12 @@ export class Audit {
     // These follow the log that is replayed, not the backend. As in etcd, a snapshot has no name that its member has not published.
     const tree = [
       `v2 index ${state.v2.currentIndex}`,
-      ...state.membership.list().map((each) => `member ${memberJson({ ...each, name: '' }, state.ids)}`),
+      ...state.membership
+        .list()
+        .map(
+          ({ id, isLearner, peerUrls, clientUrls }) =>
+            `${isLearner ? 'learner' : 'voter'} ${state.ids.foreign(id)} (peers: ${peerUrls.join()}; clients: ${clientUrls.join()})`,
+        ),
     ];
     this.agree(this.trees, config.id, member.appliedIndex, tree);
   }
@@ -139,10 +149,11 @@ export class Audit {
 
   /** A snapshot and a defragmentation copy the batch, in which a compaction has just emptied whole pages. Readers go another way. */
   lookAtBatch(member: number, backend: Backend): void {
-    const copied: string[] = [];
-    backend.hash((bucket, key) => bucket !== Buckets.key || copied.push(changeText(key)) > 0);
+    const copied: Revision[] = [];
+    backend.hash((bucket, key) => bucket !== Buckets.key || copied.push(parseRevisionKey(key).revision) > 0);
     const name = this.nameOf(member);
-    this.compare(member, [`${name}'s backend`, changesIn(backend, true)], [`a copy of it`, copied]);
+    const [stored, inCopy] = whereApart(changesIn(backend, true), copied);
+    this.compare(member, [`${name}'s backend`, stored], [`a copy of it`, inCopy]);
   }
 
   /** A snapshot has taken the place of entries that may have ended any of its tokens. */
@@ -165,14 +176,18 @@ export class Audit {
       .kvs.filter(({ lease }) => lease !== noLease)
       .map(({ key, lease }) => `key ${key} on lease ${lease}`);
     this.compare(config.id, [`${name}'s lessor`, attached], [`${name}'s store`, leased]);
-    if (!store.compacting)
-      this.compare(config.id, [`${name}'s index`, indexed(store)], [`${name}'s backend`, changesIn(backend)]);
+    if (!store.compacting) {
+      const [inIndex, stored] = whereApart(indexed(store), changesIn(backend));
+      this.compare(config.id, [`${name}'s index`, inIndex], [`${name}'s backend`, stored]);
+    }
     const wrong = wrongIn(backend);
     if (wrong !== null) this.tell('audited', `${name}'s backend is not in order: ${wrong}`, [config.id]);
   }
 
   private compare(member: number, ...sides: readonly (readonly [holder: string, held: Inventory])[]): void {
     this.looked.audited++;
+    const [first = [], second = []] = sides.map(([, held]) => held);
+    if (first.length === second.length && first.every((line, at) => line === second[at])) return;
     for (const [at, [holder, held]] of sides.entries()) {
       const [other = '', theirs = []] = sides[1 - at] ?? [];
       const known = new Set(theirs);
@@ -269,27 +284,31 @@ export function storedLeases(backend: Backend): StoredLease[] {
 }
 
 /** Without the deletes: the one at a compaction's own revision is stored for watchers, and no read needs it. */
-function indexed(store: MvccStore): Inventory {
-  const changes: string[] = [];
+function indexed(store: MvccStore): Revision[] {
+  const changes: Revision[] = [];
   store.visitHistories((_key, generations) => {
     for (const { revisions, ended } of generations)
-      for (const { main, sub } of ended ? revisions.slice(0, -1) : revisions)
-        changes.push(`change ${main}.${sub}`);
+      for (const revision of ended ? revisions.slice(0, -1) : revisions) changes.push(revision);
     return true;
   });
-  return changes;
+  return changes.sort(compareRevisions);
 }
 
-function changeText(key: ByteString): string {
-  const { main, sub } = parseRevisionKey(key).revision;
-  return `change ${main}.${sub}`;
+/** Of two ascending lists: from where they differ, in words. They have thousands of changes, and mostly no words are needed. */
+function whereApart(one: readonly Revision[], other: readonly Revision[]): [Inventory, Inventory] {
+  const common = Math.min(one.length, other.length);
+  let same = 0;
+  while (same < common && compareRevisions(one[same] as Revision, other[same] as Revision) === 0) same++;
+  const words = ({ main, sub }: Revision): string => `change ${main}.${sub}`;
+  return [one.slice(same).map(words), other.slice(same).map(words)];
 }
 
-function changesIn(backend: Backend, withDeletes = false): Inventory {
-  const changes: string[] = [];
+function changesIn(backend: Backend, withDeletes = false): Revision[] {
+  const changes: Revision[] = [];
   const view = backend.read();
   view.visit(Buckets.key, emptyByteString, undefined, (key) => {
-    if (withDeletes || !parseRevisionKey(key).tombstone) changes.push(changeText(key));
+    const { revision, tombstone } = parseRevisionKey(key);
+    if (withDeletes || !tombstone) changes.push(revision);
     return true;
   });
   view.end();

@@ -625,7 +625,7 @@ function authHistoryOf({ calls, authCalls }: CallHistory): AuthOperation[] {
       const request = call.request as AuthInput['request'];
       const { user } = call;
       const who = user === null ? { user } : { user: user.name, password: user.password };
-      return operationWith(call, { ...who, request }, authOutcomeOf(call));
+      return operationWith(call, { request, ...who }, authOutcomeOf(call));
     })
     .sort((a, b) => a.callSequence - b.callSequence);
 }

@@ -136,7 +136,12 @@ interface Confirmations {
   /** The newest number that a heartbeat had. Each read gives heartbeats a new one, and they compare as texts do. */
   newest: ByteString;
   /** Reads in the order in which they came: who passed each on, what he calls it, the newest number before, and all who have been the voters since. He may ask again. */
-  readonly asked: { readonly read: string; readonly before: ByteString; readonly voters: Voters[] }[];
+  readonly asked: {
+    readonly from: number;
+    readonly context: ByteString;
+    readonly before: ByteString;
+    readonly voters: Voters[];
+  }[];
   /** By member: the newest number that it has answered. */
   readonly answered: Map<number, ByteString>;
   /** By member: the last entry that it has acknowledged. */
@@ -160,7 +165,7 @@ export class Conduct {
   private readonly nameOf: (member: number) => string;
   private readonly tell: Tell;
   private readonly looked: Record<ConductInvariant, number>;
-  private readonly confirmations = new Map<number, Confirmations>();
+  private readonly confirmations: Confirmations[] = [];
   /** By follower: the last entry that the leader of the newest term has sent or named to it. */
   private readonly shown: { readonly term: number; index: number }[] = [];
   /** Who was asked by whom about which term, at a time when it had no leader to keep. */
@@ -556,7 +561,7 @@ export class Conduct {
   // --- reads that others pass on to the leader
 
   private confirmationsOf(leader: number, term: number): Confirmations {
-    let known = this.confirmations.get(leader);
+    let known = this.confirmations[leader];
     if (known === undefined || known.term !== term) {
       known = {
         term,
@@ -567,14 +572,14 @@ export class Conduct {
         sent: [],
         standstill: null,
       };
-      this.confirmations.set(leader, known);
+      this.confirmations[leader] = known;
     }
     return known;
   }
 
   onReadAsked(leader: number, term: number, from: number, context: ByteString, voters: Voters): void {
     const { asked, newest } = this.confirmationsOf(leader, term);
-    asked.push({ read: `${from} ${context}`, before: newest, voters: [voters] });
+    asked.push({ from, context, before: newest, voters: [voters] });
     if (asked.length > readsRemembered) asked.shift();
   }
 
@@ -592,15 +597,14 @@ export class Conduct {
   /** The leader tells the one who passed it on that the read may be served. That waits for the disk, and the voters may change meanwhile. */
   onReadConfirmed(leader: number, term: number, to: number, context: ByteString, voters: Voters): void {
     const { asked, answered } = this.confirmationsOf(leader, term);
-    const at = asked.findIndex(({ read }) => read === `${to} ${context}`);
+    const at = asked.findIndex((read) => read.from === to && read.context === context);
     const [confirmed] = at < 0 ? [] : asked.splice(at, 1);
     if (confirmed === undefined) return;
     this.looked.confirmedReads++;
-    const silent = [voters, ...confirmed.voters].map((each) =>
-      unheard(leader, each, answered, confirmed.before),
-    );
-    if (silent.some(({ length }) => length === 0)) return;
-    const names = (silent[0] ?? []).map((each) => this.nameOf(each));
+    const silentOf = (each: Voters) => unheard(leader, each, answered, confirmed.before);
+    const silent = silentOf(voters);
+    if (silent.length === 0 || confirmed.voters.some((each) => silentOf(each).length === 0)) return;
+    const names = silent.map((each) => this.nameOf(each));
     const sentence = `${this.nameOf(leader)} confirms a read of ${this.nameOf(to)}, and since it came nothing was heard from ${names.join(', ')}`;
     this.tell('confirmedReads', sentence, [leader]);
   }

@@ -119,6 +119,9 @@ export const inSnapshot = -2;
 type LogReader = (index: number) => number;
 
 interface EntryFact {
+  readonly term: number;
+  /** One of another term at the same index. */
+  readonly rival: EntryFact | undefined;
   readonly previousTerm: number;
   readonly hash: number;
   readonly firstSeenOn: number;
@@ -174,7 +177,7 @@ export class Invariants {
   readonly audit: Audit;
 
   private readonly leaderOfTerm = new Map<number, number>();
-  private readonly entriesByIndex: Map<number, EntryFact>[] = [];
+  private readonly entriesByIndex: EntryFact[] = [];
   private readonly appliedHashes: number[] = [];
   private readonly appliedDigests: number[] = [];
   private readonly promises: Promises[];
@@ -262,10 +265,11 @@ export class Invariants {
   /** An entry of a member's log, behind an entry of `previousTerm`: as it is put there, or as a start finds it. */
   matchLogs(member: number, index: number, term: number, previousTerm: number, hash: number): void {
     this.looked.logMatching++;
-    const atIndex = (this.entriesByIndex[index] ??= new Map());
-    const known = atIndex.get(term);
+    const rival = this.entriesByIndex[index];
+    let known = rival;
+    while (known !== undefined && known.term !== term) known = known.rival;
     if (known === undefined) {
-      atIndex.set(term, { previousTerm, hash, firstSeenOn: member });
+      this.entriesByIndex[index] = { term, rival, previousTerm, hash, firstSeenOn: member };
     } else if (known.previousTerm !== previousTerm || known.hash !== hash) {
       const what = known.hash !== hash ? 'different data' : 'different entries before them';
       this.violate(

@@ -263,22 +263,23 @@ const duties: readonly Duty[] = [
   {
     withinMs: 10_000,
     owed: (trouble) =>
-      trouble.well.flatMap(({ number, member }) => {
-        const { appliedIndex = 0, commitIndex = 0 } = member ?? {};
-        return appliedIndex >= commitIndex
-          ? []
-          : [`n${number} has applied ${appliedIndex} entries, and more are committed`];
-      }),
+      trouble.well
+        .filter(({ member }) => member !== null && member.appliedIndex < member.commitIndex)
+        .map(
+          ({ number, member }) =>
+            `n${number} has applied ${member?.appliedIndex} entries, and more are committed`,
+        ),
   },
   {
     // In small steps with long pauses, as some runs draw them.
     withinMs: 30_000,
     owed: (trouble) =>
-      trouble.well.flatMap(({ number, member }) => {
-        const store = member?.store;
-        if (store?.compacting !== true) return [];
-        return [`n${number} has not ended the compaction at revision ${store.compactRevision}`];
-      }),
+      trouble.well
+        .filter(({ member }) => member?.store?.compacting === true)
+        .map(
+          ({ number, member }) =>
+            `n${number} has not ended the compaction at revision ${member?.store?.compactRevision}`,
+        ),
   },
   {
     withinMs: 10_000,

@@ -63,7 +63,7 @@ function entryFault(entry: unknown, sizes: RunSizes): string | null {
 }
 
 /** What fields are checked against. */
-const runOf = (sizes: RunSizes) => ({ ...sizes, isBug: isBugId });
+const runOf = (sizes: RunSizes) => ({ isBug: isBugId, ...sizes });
 
 /** Why this can't be done to a run of these sizes at any time; null if it can. */
 export function actionFault(

@@ -193,7 +193,13 @@ export class Digest {
 
   foldText(text: string): void {
     this.fold(text.length);
-    for (let i = 0; i < text.length; i++) this.fold(text.charCodeAt(i));
+    let { a, b } = this;
+    for (let i = 0; i < text.length; i++) {
+      const word = text.charCodeAt(i);
+      a = nextA(a, word);
+      b = nextB(b, word);
+    }
+    this.restore(a, b);
   }
 
   get high(): number {

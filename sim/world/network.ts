@@ -234,11 +234,11 @@ export class VirtualNetwork {
   }
 
   hasOwnSettings(): boolean {
-    return this.linksThat(({ own }) => own !== null).length > 0;
+    return this.links.some((link) => link !== undefined && link.own !== null);
   }
 
   isClogged(nowNs: number): boolean {
-    return this.linksThat(({ cloggedUntilNs }) => cloggedUntilNs > nowNs).length > 0;
+    return this.links.some((link) => link !== undefined && link.cloggedUntilNs > nowNs);
   }
 
   private linksThat(holds: (link: Link) => boolean): [number, number][] {

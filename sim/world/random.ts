@@ -27,10 +27,11 @@ export class RandomStream implements Random {
   below(bound: number): number {
     if (!(bound >= 1 && bound <= twoTo32) || !Number.isInteger(bound))
       throw new AssertionError(`random bound ${bound} is not from 1 to 2^32`);
-    const even = twoTo32 - (twoTo32 % bound);
     for (;;) {
       const word = this.generator.int32() >>> 0;
-      if (word < even) return word % bound;
+      // Not by `%`, which is a call into the engine for numbers of this size.
+      const start = Math.floor(word / bound) * bound;
+      if (start + bound <= twoTo32) return (word - start) >>> 0;
     }
   }
 

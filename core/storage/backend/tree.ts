@@ -96,7 +96,7 @@ export class PageView implements NodeView {
   key(index: number): ByteString {
     const element = pageHeaderBytes + index * elementBytes;
     const start = this.keyStart(element);
-    return fromBytes(this.bytes.subarray(start, start + this.keySize(element)));
+    return fromBytes(this.bytes, start, start + this.keySize(element));
   }
 
   lowerBound(key: ByteString): number {

@@ -14,12 +14,12 @@
  * record that carries the chain over, then the log's metadata. Type, checksum and lengths are not covered themselves. So readers
  * take only the one form that a writer writes, and `replay.ts` checks which record may stand where.
  */
-import { copyBytes, crc32c, emptyBytes, equalBytes, hexDigits } from '../../base/bytes.ts';
+import { copyBytes, crc32c, emptyBytes, equalBytes, hexDigits, writeUint64 } from '../../base/bytes.ts';
 import { type NodeIdTable, noNode } from '../../base/ids.ts';
 import { ProtobufError, ProtobufReader, ProtobufWriter } from '../../base/protobuf.ts';
 import { walFrameAlignmentBytes } from '../../limits.ts';
-import { type Entry, EntryType, type HardState, makeEntry } from '../../raft/entry.ts';
-import { readEntry, writeEntry } from '../../raft/wire.ts';
+import { type Entry, EntryType, type HardState } from '../../raft/entry.ts';
+import { writeEntry } from '../../raft/wire.ts';
 
 // --- segment files
 
@@ -109,11 +109,7 @@ export class FrameWriter {
   private finishFrame(start: number): void {
     const { buffer } = this;
     const recordBytes = this.length - start - lengthFieldBytes;
-    let rest = recordBytes;
-    for (let i = 0; i < lengthFieldBytes - 1; i++) {
-      buffer[start + i] = rest % 256;
-      rest = Math.floor(rest / 256);
-    }
+    writeUint64(buffer, start, recordBytes);
     const padding = paddingOf(recordBytes);
     buffer[start + lengthFieldBytes - 1] = padding === 0 ? 0 : paddedFlag | padding;
     for (let i = 0; i < padding; i++) buffer[this.length++] = 0;
@@ -295,12 +291,6 @@ export function writeWalEntry(writer: ProtobufWriter, entry: Entry): void {
   if (entry.type !== EntryType.normal && entry.data.length === 0) writer.bytes(4, emptyBytes);
 }
 
-/** The entry, with data of its own: a view would keep the whole segment in memory. */
-export function readWalEntry(reader: ProtobufReader): Entry {
-  const { term, index, type, data } = readEntry(reader);
-  return makeEntry(term, index, type, data.slice());
-}
-
 /** raftpb.HardState with a vote of 64 bits. */
 export interface HardStateCodec {
   readonly read: (reader: ProtobufReader) => HardState;
@@ -354,13 +344,6 @@ export function readSnapshotMark(reader: ProtobufReader): SnapshotMark {
 
 const scratch = new ProtobufWriter();
 
-/** The value's bytes. */
-function encoded<Value>(write: (writer: ProtobufWriter, value: Value) => void, value: Value): Uint8Array {
-  scratch.reset();
-  write(scratch, value);
-  return scratch.finish();
-}
-
 /**
  * The value, or null if the bytes are not exactly what encoding it gives: a record whose type was damaged holds the bytes of
  * another type, and protobuf would read them without complaint.
@@ -372,7 +355,9 @@ export function decodedExactly<Value>(
 ): Value | null {
   try {
     const value = read(new ProtobufReader(bytes));
-    return equalBytes(encoded(write, value), bytes) ? value : null;
+    scratch.reset();
+    write(scratch, value);
+    return equalBytes(bytes, scratch.written, scratch.length) ? value : null;
   } catch (error) {
     if (error instanceof ProtobufError) return null;
     throw error;

@@ -10,21 +10,20 @@
  * A record's type has no checksum. So what may stand where, and whether a hard state could follow the one before it, is checked
  * here: terms and commit index never go back, a committed entry is never replaced, and there are no gaps.
  */
-import { equalBytes } from '../../base/bytes.ts';
+import { equalBytes, writeUint64 } from '../../base/bytes.ts';
 import type { NodeIdTable } from '../../base/ids.ts';
 import { ProtobufError, ProtobufReader } from '../../base/protobuf.ts';
 import { type BugSwitches, noBugs } from '../../bugs.ts';
 import type { Disk } from '../../ports.ts';
-import { emptyHardState, type Entry, type HardState } from '../../raft/entry.ts';
+import { emptyHardState, type Entry, type HardState, makeEntry } from '../../raft/entry.ts';
+import { readEntry } from '../../raft/wire.ts';
 import {
   crcText,
   decodedExactly,
   formatSegmentName,
   type HardStateCodec,
   hardStateCodec,
-  lengthFieldBytes,
   readSnapshotMark,
-  readWalEntry,
   RecordType,
   type SegmentName,
   SegmentReader,
@@ -122,7 +121,7 @@ function restore(reader: SegmentReader): boolean {
   const { bytes, offset } = reader;
   if (reader.damage === null) {
     const length = lostLength(reader);
-    if (length > 0) writeLength(bytes, offset, length);
+    if (length > 0) writeUint64(bytes, offset, length);
     return length > 0;
   }
   const bit = lostBit(reader);
@@ -130,14 +129,6 @@ function restore(reader: SegmentReader): boolean {
   bytes[bit.offset] = (bytes[bit.offset] as number) | bit.mask;
   reader.damage = null;
   return true;
-}
-
-function writeLength(bytes: Uint8Array, at: number, length: number): void {
-  let rest = length;
-  for (let i = 0; i < lengthFieldBytes; i++) {
-    bytes[at + i] = rest % 256;
-    rest = Math.floor(rest / 256);
-  }
 }
 
 /** Takes the records in order. */
@@ -238,15 +229,14 @@ export class Replay {
 
   /** An entry replaces the one at its index and all that follow: they were a deposed leader's. */
   private takeEntry(data: Uint8Array): void {
-    const entry = decodedExactly(readWalEntry, writeWalEntry, data);
+    const entry = decodedExactly(readEntry, writeWalEntry, data);
     if (entry === null) throw this.error('badRecord', 'an entry', `${data.length} other bytes`);
     const { index, term } = entry;
     const { commit } = this.hardState;
-    const found = `index ${index}`;
     if (index > this.lastIndex + 1) {
-      throw this.error('gap', `an entry of at most index ${this.lastIndex + 1}`, found);
+      throw this.error('gap', `an entry of at most index ${this.lastIndex + 1}`, `index ${index}`);
     }
-    if (index <= commit) throw this.error('badRecord', `an entry above commit ${commit}`, found);
+    if (index <= commit) throw this.error('badRecord', `an entry above commit ${commit}`, `index ${index}`);
     const before = this.termBefore(index);
     if (term < before || term === 0) {
       throw this.error('badRecord', `an entry of term ${Math.max(before, 1)} or above`, `term ${term}`);
@@ -270,8 +260,9 @@ export class Replay {
       const expected = `an entry of at most index ${base.index + entries.length + 1}`;
       throw this.error('gap', expected, `index ${entry.index}`);
     }
-    entries.length = Math.max(0, place);
-    if (place >= 0) entries.push(entry);
+    if (place < entries.length) entries.length = Math.max(0, place);
+    // With data of its own: a view would keep the whole segment in memory.
+    if (place >= 0) entries.push(makeEntry(entry.term, entry.index, entry.type, entry.data.slice()));
     else this.termAtBase = place === -1 ? entry.term : 0;
   }
 

@@ -22,7 +22,7 @@
  *     8     7  9†            a read at 8 finds 7
  *     10    nothing          the key leaves the index
  */
-import { assert, assertDefined } from '../../base/assert.ts';
+import { assert, assertDefined, fail } from '../../base/assert.ts';
 import { type ByteString, compareStrings } from '../../base/bytes.ts';
 import { ProtobufReader } from '../../base/protobuf.ts';
 import { SortedMap } from '../../base/sorted_map.ts';
@@ -183,7 +183,7 @@ export function readRange(
   options: RangeOptions,
 ): RangeResult {
   const wanted = options.revision ?? 0;
-  assert(checkRevision(view, wanted) === null, `range: revision ${wanted} can't be read`);
+  if (checkRevision(view, wanted) !== null) fail(`range: revision ${wanted} can't be read`);
   const atRevision = wanted > 0 ? wanted : view.currentRevision;
   const limit = options.limit ?? 0;
   const pairsMax = options.countOnly === true ? 0 : limit > 0 ? limit : Infinity;

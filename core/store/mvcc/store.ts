@@ -351,7 +351,7 @@ function putChange(revision: Revision, kv: KeyValue): PutChange {
   const known = latestPuts[slot];
   if (known !== undefined && known.record.revision.sub === revision.sub && isSamePair(known.record.kv, kv))
     return known;
-  const change = { ...changeOf({ revision, tombstone: false, kv }), hash: hashPair(kv) };
+  const change = { hash: hashPair(kv), ...changeOf({ revision, tombstone: false, kv }) };
   if (kv.value.length <= sharedEntryBytesMax) latestPuts[slot] = change;
   return change;
 }

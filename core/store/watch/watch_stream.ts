@@ -248,7 +248,7 @@ export class WatchStream implements WatcherOutput {
     const events = response.events.map((event) => {
       if (isCreation(event)) return event;
       const before = source.pairAt(event.kv.key, event.kv.mod_revision - 1);
-      return before === undefined ? event : { ...event, prev_kv: before };
+      return before === undefined ? event : { type: event.type, kv: event.kv, prev_kv: before };
     });
     return { ...response, events };
   }
@@ -322,7 +322,7 @@ export interface Watcher extends WatcherOptions {
 }
 
 function newWatcher(options: WatcherOptions, output: WatcherOutput): Watcher {
-  return { ...options, output, minRevision: options.startRevision, state: 'gone', silent: true };
+  return { output, minRevision: options.startRevision, state: 'gone', silent: true, ...options };
 }
 
 /** The events that the watcher's filters leave. */

@@ -16,7 +16,7 @@
  * What must never break: all events below a watcher's `minRevision` were sent, wait in its stream's channel, or are kept for it as a
  * victim. So none is lost and none comes twice.
  */
-import { assert } from '../../base/assert.ts';
+import { assert, fail } from '../../base/assert.ts';
 import type { ByteString } from '../../base/bytes.ts';
 import { type BugSwitches, noBugs } from '../../bugs.ts';
 import type { Random } from '../../ports.ts';
@@ -164,7 +164,7 @@ export class WatchableStore implements WatchHost {
 
   /** A write transaction made a new revision. Comes before anything else can happen to the store. */
   onWrite(revision: number, changes: readonly RevisionRecord[]): void {
-    assert(revision > this.seenRevision, `revision ${revision} comes after ${this.seenRevision}`);
+    if (revision <= this.seenRevision) fail(`revision ${revision} comes after ${this.seenRevision}`);
     this.seenRevision = revision;
     visitBatches(this.synced, revision, changes, (watcher, batch) => {
       if (!watcher.output.offerEvents(watcher, batch.events, revision)) this.keep(watcher, batch);

@@ -73,8 +73,8 @@ export function kindText({ kind }: EtcdRequest | EtcdResponse): string {
 }
 
 /** What is left out where it says nothing. */
-function unless<Value>(nothing: boolean, name: string, value: Value): Readonly<Record<string, Value>> {
-  return nothing ? {} : { [name]: value };
+function unless<Value>(nothing: boolean, name: string, value: Value): Readonly<Record<string, Value>> | null {
+  return nothing ? null : { [name]: value };
 }
 
 // --- writing

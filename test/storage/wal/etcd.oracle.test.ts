@@ -1,6 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { NodeIdTable } from '../../../core/base/ids.ts';
 import { ProtobufReader } from '../../../core/base/protobuf.ts';
+import { readEntry } from '../../../core/raft/wire.ts';
 import {
   decodeSnapFile,
   encodeSnapFile,
@@ -10,7 +11,6 @@ import {
 import {
   hardStateCodec,
   readSnapshotMark,
-  readWalEntry,
   RecordType,
   SegmentReader,
 } from '../../../core/storage/wal/record.ts';
@@ -35,7 +35,7 @@ function rewritten(bytes: Uint8Array): { readonly bytes: Uint8Array; readonly co
       bench.wal = Wal.create(bench.disk, directory, reader.data.slice(), { stepToken, ids });
       bench.settle();
     }
-    if (reader.type === RecordType.entry) bench.wal?.save(null, [readWalEntry(record)]);
+    if (reader.type === RecordType.entry) bench.wal?.save(null, [readEntry(record)]);
     if (reader.type === RecordType.state) bench.wal?.save(codec.read(record), []);
     // The third record, an empty snapshot, is part of a new log.
     if (reader.type === RecordType.snapshot && position > 2)

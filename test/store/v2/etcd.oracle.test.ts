@@ -4,8 +4,9 @@ import { type ByteString, fromBytes, toText } from '../../../core/base/bytes.ts'
 import { NodeIdTable } from '../../../core/base/ids.ts';
 import { ProtobufReader } from '../../../core/base/protobuf.ts';
 import { type Entry, EntryType } from '../../../core/raft/entry.ts';
+import { readEntry } from '../../../core/raft/wire.ts';
 import { decodeSnapFile } from '../../../core/storage/snap/snapshotter.ts';
-import { readWalEntry, RecordType, SegmentReader } from '../../../core/storage/wal/record.ts';
+import { RecordType, SegmentReader } from '../../../core/storage/wal/record.ts';
 import {
   errorJson,
   eventIndex,
@@ -233,7 +234,7 @@ class LogOfEtcd {
 
   constructor(wal: Uint8Array) {
     for (const reader = new SegmentReader(wal, 0); reader.next();) {
-      if (reader.type === RecordType.entry) this.entries.push(readWalEntry(new ProtobufReader(reader.data)));
+      if (reader.type === RecordType.entry) this.entries.push(readEntry(new ProtobufReader(reader.data)));
     }
   }
 
