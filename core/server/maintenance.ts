@@ -159,7 +159,6 @@ export class Compactor {
   }[] = [];
   /** The revision at each look, oldest first: one per interval. */
   private seen: number[] = [];
-  private lastRevision = 0;
 
   constructor(context: RequestContext) {
     this.context = context;
@@ -239,8 +238,8 @@ export class Compactor {
 
   private compact(revision: number): void {
     const { context } = this;
-    if (revision <= 0 || revision <= this.lastRevision || !isLeader(context)) return;
-    this.lastRevision = revision;
+    // By what was done, not by what was proposed: a proposal may be dropped, and the revision may not move again (etcd tries again, too).
+    if (revision <= 0 || revision <= context.state.store.compactRevision || !isLeader(context)) return;
     context.proposer.propose(
       { kind: 'compact', compact: { revision } },
       null,
