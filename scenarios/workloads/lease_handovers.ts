@@ -7,7 +7,7 @@ import type { Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
 import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 
-/** Leaders change at most this often. */
+/** A story lets leaders change at most this often; strikes may add to that. */
 export const handOverMs = 6000;
 /**
  * What a change may add to a lease's life: what passed since the last checkpoint, whose interval must be a second; the election
@@ -20,6 +20,12 @@ const noticeMs = 1500;
 export function outlivedMs(ttlSeconds: number): number {
   const lostShare = changeCostMs / handOverMs;
   return Math.ceil((ttlSeconds * 1000 + changeCostMs + noticeMs) / (1 - lostShare));
+}
+
+/** Each election beyond those of the story may cost as much as lies between two of these. */
+function hasOutlived(ttlSeconds: number, livedMs: number, elections: number): boolean {
+  const unplanned = Math.max(0, elections - Math.ceil(livedMs / handOverMs));
+  return livedMs > outlivedMs(ttlSeconds) + unplanned * handOverMs;
 }
 
 /** Clients that let leases end: one after the other, with several keys on each. */
@@ -83,6 +89,8 @@ interface Held {
   readonly key: string;
   readonly ttlSeconds: number;
   readonly grantedNs: number;
+  /** In which it was granted. */
+  readonly term: number;
 }
 
 /** Holds keys by a lease without renewing it; null if it was not granted. */
@@ -96,21 +104,23 @@ function* hold(client: WorkloadClient, name: string, ttlSeconds: number): Script
   const grantedNs = yield* etcd.now();
   const { ID: lease } = granted.response;
   for (const end of ['z', 'a']) yield* etcd.put(bytes(`${prefix}${name}/${end}`), bytes('held'), { lease });
-  return { key: `${prefix}${name}/a`, ttlSeconds, grantedNs };
+  return { key: `${prefix}${name}/a`, ttlSeconds, grantedNs, term: granted.response.header.raft_term };
 }
 
 /** Writes down whether a lease that nobody renews ended in time. */
-function* waitForEnd(client: WorkloadClient, { key, ttlSeconds, grantedNs }: Held): Script {
+function* waitForEnd(client: WorkloadClient, { key, ttlSeconds, grantedNs, term }: Held): Script {
   const { etcd } = client;
   for (;;) {
+    const askedMs = Math.floor(((yield* etcd.now()) - grantedNs) / 1_000_000);
     const got = yield* etcd.get(bytes(key));
     const livedMs = Math.floor(((yield* etcd.now()) - grantedNs) / 1_000_000);
     if (got.status === 'ok' && got.response.count === 0) {
       client.note('ended', { key, livedMs });
       return;
     }
-    if (livedMs > outlivedMs(ttlSeconds)) {
-      client.note('outlived', { key, ttlSeconds, livedMs });
+    // Only an answer shows that the key is there, and only for the time at which it was asked for.
+    if (got.status === 'ok' && hasOutlived(ttlSeconds, askedMs, got.response.header.raft_term - term)) {
+      client.note('outlived', { key, ttlSeconds, livedMs: askedMs });
       return;
     }
     yield* client.sleep(300);

@@ -84,13 +84,14 @@ function* letGo(client: WorkloadClient, { key, lease, ttl }: Held): Script {
   for (;;) {
     yield* client.sleep(300);
     if (client.over && quietSinceNs < 0) quietSinceNs = yield* etcd.now();
+    const waitedNs = quietSinceNs < 0 ? 0 : (yield* etcd.now()) - quietSinceNs;
     const got = yield* etcd.get(bytes(key));
     if (got.status === 'ok' && got.response.count === 0) {
       client.note('gone', { key });
       return;
     }
-    const waitedNs = quietSinceNs < 0 ? 0 : (yield* etcd.now()) - quietSinceNs;
-    if (waitedNs > (ttl * 1000 + graceMs) * 1_000_000) {
+    // Only an answer shows that the key is there, and only for the time at which it was asked for.
+    if (got.status === 'ok' && waitedNs > (ttl * 1000 + graceMs) * 1_000_000) {
       client.note('immortal', { key, lease: String(lease) });
       return;
     }
