@@ -22,7 +22,8 @@ Makes mistakes in core, and tells which of them the swarm finds. WORDS: only roo
   --by-hand    those of test/mutants/by_hand.json, in place of a sample
   --sample N   so many mistakes (default 300), drawn from --seed (default 1)
   --runs N     the swarm's first N runs (default 300)
-  --tries N    of these, a drawn mistake is tried in at most N in which it changes something (default 20)
+  --tries N    of these, a drawn mistake is tried in N in which it changes something (default 20); if one of them goes
+               another way, also in one of each other story
   --pack DIR   try none: make the sample a build for \`detcd fleet submit --build DIR --seeds RUNS\`
   --jobs J     processes at a time (default: the machine's cores)`;
 
@@ -49,12 +50,12 @@ class Runner {
     });
   }
 
-  /** Until one is red. */
-  async runAll(runs: readonly Run[]): Promise<Ran[]> {
+  /** Until one is red, or `goesOn` says no. */
+  async runAll(runs: readonly Run[], goesOn?: (soFar: readonly Ran[]) => boolean): Promise<Ran[]> {
     const all: Ran[] = [];
     for (const run of runs) {
       all.push(await this.run(run));
-      if (all.at(-1)?.check !== null) break;
+      if (all.at(-1)?.check !== null || goesOn?.(all) === false) break;
     }
     this.child.kill('SIGKILL');
     return all;
@@ -143,10 +144,18 @@ async function trySample(
       .filter(({ times }) => times.has(id))
       .sort((a, b) => (b.times.get(id) ?? 0) - (a.times.get(id) ?? 0));
     const chosen = meeting.filter((_, at) => (at * tries) % meeting.length < tries);
+    // Often only one story has the check that would object.
+    for (const each of meeting)
+      if (!chosen.some(({ run }) => run.scenario === each.run.scenario)) chosen.push(each);
+    const differs = (ran: readonly Ran[]): boolean =>
+      ran.some(({ digest }, at) => digest !== chosen[at]?.digest);
     const runs = chosen.map(({ run }) => run);
-    const ran = runs.length === 0 ? [] : await new Runner(program, id).runAll(runs);
+    const ran =
+      runs.length === 0
+        ? []
+        : await new Runner(program, id).runAll(runs, (soFar) => soFar.length < tries || differs(soFar));
     const same = survey.some(({ reached }) => reached.includes(id)) ? 'no difference' : 'never reached';
-    tell(mistake, runs, ran, ran.some(({ digest }, at) => digest !== chosen[at]?.digest) ? 'unseen' : same);
+    tell(mistake, runs, ran, differs(ran) ? 'unseen' : same);
   });
 }
 
