@@ -2,10 +2,12 @@ import type { Scenario } from '../../sim/etcd/scenario.ts';
 import { allAlone } from './all_alone.ts';
 import { authChurn } from './auth_churn.ts';
 import { authTrespass } from './auth_trespass.ts';
+import { autoCompaction } from './auto_compaction.ts';
 import { badClients } from './bad_clients.ts';
 import { bitRot } from './bit_rot.ts';
 import { calmChanges } from './calm_changes.ts';
 import { calmDays } from './calm_days.ts';
+import { carelessOperators } from './careless_operators.ts';
 import { cleaningUp } from './cleaning_up.ts';
 import { clientPartitions } from './client_partitions.ts';
 import { clockDrift } from './clock_drift.ts';
@@ -148,6 +150,8 @@ const stories: readonly Scenario[] = [
   badClients,
   forgedMessages,
   hostileRequests,
+  autoCompaction,
+  carelessOperators,
 ];
 
 /**

@@ -4,6 +4,7 @@ import { bytes, endOfKeys, prefixRange } from '../../core/client/keys.ts';
 import type { Scenario, Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { judgeAlarms, noSpace } from '../workloads/space.ts';
+import { noted } from '../workloads/traffic.ts';
 
 const prefix = 'big/';
 
@@ -69,11 +70,6 @@ function* empty({ etcd, members }: WorkloadClient): Script<boolean> {
   return true;
 }
 
-const topicGoal = (goal: string, topic: string): Scenario['sometimes'][number] => ({
-  goal,
-  when: (_, { notes }) => notes.some((note) => note.topic === topic),
-});
-
 export const quota: Scenario = {
   name: 'quota',
   sentence:
@@ -105,8 +101,8 @@ export const quota: Scenario = {
   windDownMs: quotaWindDownMs,
   judge: judgeAlarms,
   sometimes: [
-    topicGoal('the database was full', 'full'),
-    topicGoal('a full database still answered and deleted', 'deleted'),
-    topicGoal('a write succeeded after the alarm was disarmed', 'room'),
+    noted('the database was full', 'full'),
+    noted('a full database still answered and deleted', 'deleted'),
+    noted('a write succeeded after the alarm was disarmed', 'room'),
   ],
 };

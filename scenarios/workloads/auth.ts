@@ -6,6 +6,7 @@ import { errors } from '../../core/api/errors.ts';
 import type { RequestOp, TxnRequest, TxnResponse } from '../../core/api/kv.ts';
 import type { ClientRequest } from '../../core/api/rpcs.ts';
 import type { ByteString } from '../../core/base/bytes.ts';
+import { nodeId } from '../../core/base/ids.ts';
 import { bytes, endOfKeys, text } from '../../core/client/keys.ts';
 import {
   type Attempt,
@@ -172,7 +173,10 @@ function* visit(client: WorkloadClient): Script {
     // Short visits, so that a sign-in meets a change of the password; long ones, so that a token does.
     const calls = signedIn.status === 'ok' ? random.pick([1, 1, 2, 2, 10, 30]) : 0;
     for (let call = 0; call < calls && !client.over; call++) {
-      yield* etcd.call(anyClientRequest(random, { kinds: keyKinds }));
+      // Another member may not have heard of the token yet.
+      const where =
+        call === 0 && random.chance(1, 3) ? { endpoint: nodeId(random.between(1, client.members)) } : {};
+      yield* etcd.call(anyClientRequest(random, { kinds: keyKinds }), where);
       yield* client.sleep(random.between(10, 60));
     }
     yield* client.sleep(random.between(5, 50));

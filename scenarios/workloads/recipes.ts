@@ -185,6 +185,24 @@ function* lossyLinks(story: Story): Script {
   story.links({});
 }
 
+/** Now and then what is asked is done, and no client hears of it: each has to find out what it has done before. */
+function* answersLost(story: Story): Script {
+  for (let left = 10; left > 0; left--) {
+    story.cutOneWay(story.members, story.clientEndpoints);
+    yield* story.sleepBetween(5, 60);
+    story.release(story.members, story.clientEndpoints);
+    yield* story.sleepBetween(20, 300);
+  }
+}
+
+/** What was asked of one member arrives when clients have given it up, and have done it elsewhere. */
+function* requestsLate(story: Story): Script {
+  const slow = story.some(1);
+  story.hold(story.clientEndpoints, slow);
+  yield* story.sleepBetween(1000, 4000);
+  story.release(story.clientEndpoints, slow);
+}
+
 const troubles: readonly Trouble[] = [
   clientCutOff,
   clientCutOff,
@@ -196,6 +214,8 @@ const troubles: readonly Trouble[] = [
   leaderPaused,
   slowDisks,
   lossyLinks,
+  answersLost,
+  requestsLate,
 ];
 
 /** What recipes have to live with: one trouble after the other, each over before the next. */

@@ -5,7 +5,7 @@
 import { assert } from '../../core/base/assert.ts';
 import type { EtcdClient } from '../../core/client/api.ts';
 import { nsPerMs } from '../../core/limits.ts';
-import type { Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { SometimesGoal, Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
 import type { RandomStream } from '../../sim/world/random.ts';
 import type { Script } from '../../sim/world/script.ts';
 
@@ -225,4 +225,9 @@ export function roles(counted: readonly Role[], rest: Workload): Workload {
     }
     return rest(client);
   };
+}
+
+/** A goal that is reached when a client has noted something under this topic. */
+export function noted(goal: string, topic: string): SometimesGoal {
+  return { goal, when: (_, { notes }) => notes.some((note) => note.topic === topic) };
 }

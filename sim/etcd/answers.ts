@@ -12,7 +12,7 @@
  */
 import { type ErrorResponse, errors, grpcCodes, outcomeOf } from '../../core/api/errors.ts';
 import type { RequestOp } from '../../core/api/kv.ts';
-import type { StatusResponse } from '../../core/api/maintenance.ts';
+import type { AlarmMember, AlarmRequest, StatusResponse } from '../../core/api/maintenance.ts';
 import type { ClientRequest, ClientResponse } from '../../core/api/rpcs.ts';
 import { type ByteString, compareStrings, fromText, toText } from '../../core/base/bytes.ts';
 import type { RequestId } from '../../core/base/ids.ts';
@@ -27,9 +27,9 @@ import {
   v2TreeBytesMax,
 } from '../../core/limits.ts';
 import type { Clock, Random } from '../../core/ports.ts';
-import { growthBytes } from '../../core/server/apply.ts';
 import type { MemberConfig } from '../../core/server/config.ts';
 import type { Member } from '../../core/server/member.ts';
+import type { PeerAnswer } from '../../core/server/ports.ts';
 import type { ClusterMember, MemberState } from '../../core/server/state.ts';
 import type { AuthAnswer } from '../../core/store/auth/errors.ts';
 import { type AuthInfo, SimpleTokens, type TokenGrant } from '../../core/store/auth/tokens.ts';
@@ -77,6 +77,8 @@ export class Hearing {
   private readonly clock: Pick<Clock, 'nowNs'>;
   private readonly anyNs: number[] = [];
   private readonly messageNs: number[] = [];
+  /** Since when messages have come without a long pause. */
+  private readonly steadyNs: number[] = [];
 
   constructor(clock: Pick<Clock, 'nowNs'>) {
     this.clock = clock;
@@ -84,15 +86,20 @@ export class Hearing {
 
   heard(peer: number, isMessage = false): void {
     const nowNs = (this.anyNs[peer] = this.clock.nowNs());
-    if (isMessage) this.messageNs[peer] = nowNs;
+    if (!isMessage) return;
+    if (!this.isLately(this.messageNs[peer])) this.steadyNs[peer] = nowNs;
+    this.messageNs[peer] = nowNs;
   }
 
   isSilent(peer: number): boolean {
     return !this.isLately(this.anyNs[peer]);
   }
 
-  isSurelyThere(peer: number): boolean {
-    return this.isLately(this.messageNs[peer]);
+  /** Now, and for so long before. */
+  isSurelyThere(peer: number, forNs = 0): boolean {
+    return (
+      this.isLately(this.messageNs[peer]) && (this.steadyNs[peer] ?? Infinity) <= this.clock.nowNs() - forNs
+    );
   }
 
   private isLately(atNs = -Infinity): boolean {
@@ -135,22 +142,20 @@ const reasons = new Map<ErrorResponse, Reason>([
   [errors.stopped, ({ member, isRemoved }) => member.isStopping || isRemoved],
   [errors.timeout, isLate],
   [errors.timeoutLeaderFailure, isLate],
-  [errors.timeoutConnectionLost, isLate],
+  [errors.timeoutConnectionLost, (at, request) => isLate(at, request) && !hasHeardAll(at, at.waitedNs)],
   [errors.duplicateKey, (_, request) => request.kind === 'txn' && writesTwice([request])],
-  // Of a promotion it may be another member's answer.
-  [
-    errors.memberNotEnoughStarted,
-    (at, request) => request.kind === 'member_promote' || costsQuorum(at, request),
-  ],
+  [errors.memberNotEnoughStarted, (at, request) => mayBePassedOn(at, request) || costsQuorum(at, request)],
   // Each link is tried within a second and a tick of the last trouble.
-  [errors.unhealthy, ({ calmNs }) => calmNs < (healthIntervalMs + 500) * nsPerMs],
-  // It may be another member's answer.
-  [errors.learnerNotReady, (at, request) => at.waitedNs > 0 || promotesLaggard(at, request)],
-  [errors.tooManyLearners, ({ state }) => state.membership.list().some(({ isLearner }) => isLearner)],
   [
-    errors.memberNotFound,
-    ({ state }, request) =>
-      request.kind !== 'member_remove' || memberOf(state, request.member_remove.ID) === undefined,
+    errors.unhealthy,
+    (at) => at.calmNs < (healthIntervalMs + 500) * nsPerMs && !hasHeardAll(at, healthIntervalMs * nsPerMs),
+  ],
+  [errors.learnerNotReady, (at, request) => mayBePassedOn(at, request) || promotesLaggard(at, request)],
+  [errors.tooManyLearners, ({ state }) => state.membership.list().some(({ isLearner }) => isLearner)],
+  [errors.memberNotFound, (at, request) => mayBePassedOn(at, request) || namedBy(at, request) === undefined],
+  [
+    errors.memberNotLearner,
+    (at, request) => mayBePassedOn(at, request) || namedBy(at, request)?.isLearner === false,
   ],
   [
     errors.badLeaderTransferee,
@@ -175,11 +180,52 @@ export function dueRefusal(at: Answering, request: ClientRequest, isSigned: bool
 
 const alwaysDue = [errors.notCapable, errors.notSupportedForLearner, errors.duplicateKey];
 
+/** Writes are answered as they are applied, so the alarms of now count. As in etcd 3.4, a put in a txn in a txn is not looked for then. */
+function refusalByAlarm({ state: { alarms } }: Answering, request: ClientRequest): ErrorResponse | null {
+  if (alarms.count === 0) return null;
+  const done = request.kind === 'txn' ? [...request.txn.success, ...request.txn.failure] : [request];
+  const grows = done.some(({ kind }) => kind === 'put' || kind === 'lease_grant');
+  const removes = done.some(({ kind }) => kind === 'delete_range' || kind === 'lease_revoke');
+  const isRaised = (type: AlarmMember['alarm']): boolean =>
+    alarms.list('NONE').some(({ alarm }) => alarm === type);
+  if ((grows || removes) && isRaised('CORRUPT')) return errors.corrupt;
+  return grows && isRaised('NOSPACE') ? errors.noSpace : null;
+}
+
+/** Whether the answer may be the leader's, where it was judged. */
+function mayBePassedOn({ waitedNs }: Answering, { kind }: ClientRequest): boolean {
+  return kind === 'member_promote' && waitedNs > 0;
+}
+
+function namedBy({ state }: Answering, request: ClientRequest): ClusterMember | undefined {
+  if (request.kind === 'member_remove') return memberOf(state, request.member_remove.ID);
+  if (request.kind === 'member_update') return memberOf(state, request.member_update.ID);
+  return request.kind === 'member_promote' ? memberOf(state, request.member_promote.ID) : undefined;
+}
+
+/** Whether it leads, and messages of all other voters have come steadily for so long. */
+function hasHeardAll({ member, config, hearing }: Answering, forNs: number): boolean {
+  const voters = member.role === 'leader' ? member.configuration?.voters : undefined;
+  return voters?.every((id) => id === config.id || hearing?.isSurelyThere(id, forNs) === true) === true;
+}
+
+/** By how much etcd expects the database to grow (etcd: quota.go, Cost). Not by core's own estimate: a mistake in that would be on both sides. */
+function growthBytes(request: ClientRequest): number {
+  if (request.kind === 'put') return 256 + request.put.key.length + (request.put.value?.length ?? 0);
+  if (request.kind !== 'txn') return request.kind === 'lease_grant' ? 64 : 0;
+  const sum = (branch: readonly RequestOp[]): number =>
+    branch.reduce((bytes, op) => bytes + growthBytes(op), 0);
+  return Math.max(sum(request.txn.success), sum(request.txn.failure));
+}
+
 /** Whether after this change the voters that have ever run would be no quorum. A cluster of one may grow. */
-function costsQuorum({ state }: Answering, request: ClientRequest): boolean {
-  if (request.kind !== 'member_add' && request.kind !== 'member_remove') return false;
+function costsQuorum({ member, state }: Answering, request: ClientRequest): boolean {
+  if (request.kind !== 'member_add' && request.kind !== 'member_remove' && request.kind !== 'member_promote')
+    return false;
   const voters = state.membership.list().filter(({ isLearner }) => !isLearner);
   const started = voters.filter(({ name }) => name !== '');
+  if (request.kind === 'member_promote')
+    return member.role === 'leader' && 2 * (started.length + 1) <= voters.length + 1;
   if (request.kind === 'member_add') {
     const isAlone = voters.length === 1 && started.length === 1;
     return request.member_add.isLearner !== true && !isAlone && 2 * started.length <= voters.length + 1;
@@ -266,7 +312,33 @@ export class Answers {
       );
       this.onTold(id, 'members', listText(told), listText(knownMembers(at.state)));
     } else if (response.kind === 'status') this.onStatus(at, response.status);
+    else if (request.kind === 'alarm' && response.kind === 'alarm')
+      this.onAlarm(at, request.alarm, response.alarm.alarms);
     else this.onDone(at, request, response);
+    const due = response.kind === 'error' ? null : refusalByAlarm(at, request);
+    if (due !== null) this.onTaken(id, request.kind, due);
+  }
+
+  private onAlarm(
+    { state, config }: Answering,
+    { action = 'GET', alarm = 'NONE', memberID = 0n }: AlarmRequest,
+    told: readonly AlarmMember[],
+  ): void {
+    const words = (each: AlarmMember): string => `${each.alarm} of ${each.memberID}`;
+    const held = state.alarms.list('NONE').map(words);
+    const named = words({ alarm, memberID });
+    if (action === 'GET' && alarm === 'NONE')
+      this.onTold(config.id, 'alarms', listText(told.map(words)), listText(held));
+    else if (
+      (action === 'ACTIVATE' || action === 'DEACTIVATE') &&
+      (alarm === 'NOSPACE' || alarm === 'CORRUPT')
+    )
+      this.onTold(
+        config.id,
+        'alarm',
+        action === 'ACTIVATE' ? named : 'none',
+        listText(held.filter((each) => each === named)),
+      );
   }
 
   private onStatus({ member, state, config }: Answering, status: StatusResponse): void {
@@ -306,12 +378,31 @@ export class Answers {
     else if (request.kind === 'member_add' && response.kind === 'member_add')
       changed(response.member_add.member.ID, partOf(request.member_add));
     else if (request.kind === 'member_remove') changed(request.member_remove.ID, partOf(undefined));
-    else if (request.kind === 'lease_grant' && response.kind === 'lease_grant') {
+    else if (request.kind === 'member_update') {
+      const { ID, peerURLs } = request.member_update;
+      this.onTold(
+        config.id,
+        `URLs of member ${ID}`,
+        listText(peerURLs.map(toText)),
+        listText(memberOf(state, ID)?.peerUrls ?? []),
+      );
+    } else if (request.kind === 'lease_grant' && response.kind === 'lease_grant') {
       // One and a half elections at least (etcd: minTTL).
       const leastSeconds = Math.ceil((1.5 * config.electionTicks * config.heartbeatIntervalMs) / 1000);
       const owed = Math.max(request.lease_grant.TTL, leastSeconds);
       this.onTold(config.id, 'time to live', `${response.lease_grant.TTL}`, `${owed}`);
     }
+  }
+
+  /** Another member has passed a promotion on to it. `answer`: what it has said at once; null: it has taken it. */
+  onPromotion(at: Answering, ID: bigint, answer: PeerAnswer | null): void {
+    const request = { kind: 'member_promote', member_promote: { ID } } as const;
+    if (answer === null && promotesLaggard(at, request))
+      this.onTaken(at.config.id, request.kind, errors.learnerNotReady);
+    else if (answer?.kind === 'refused')
+      this.onRefusal(at.config.id, request.kind, errors.notLeader.message, at.member.role !== 'leader');
+    else if (answer?.kind === 'member_promote' && 'kind' in answer.result)
+      this.onAnswer(at, request, answer.result);
   }
 
   /** It has not refused at once what `dueRefusal` names. */
@@ -463,6 +554,7 @@ export class Attempts {
 
 interface TokenHost {
   passwordOf(username: ByteString): ByteString | undefined;
+  hasApplied(index: number): boolean;
   /** Of each token that comes: whether the member knows it, and what the book says. */
   onAsked(isKnown: boolean, isOver: boolean): void;
 }
@@ -500,7 +592,12 @@ export class BookedTokens extends SimpleTokens {
   override info(token: ByteString, revision: number, nowNs: number): AuthInfo | null {
     const info = super.info(token, revision, nowNs);
     const booked = this.book.get(token);
-    this.host.onAsked(info !== null, booked === undefined || nowNs - booked.usedNs >= this.lastsNs);
+    // It ends with the index of its entry: who has not come so far can't know yet whether it is good.
+    const isOver =
+      booked === undefined
+        ? this.host.hasApplied(Number(/^[^.]+\.(\d{1,15})$/.exec(token)?.[1] ?? 0))
+        : nowNs - booked.usedNs >= this.lastsNs;
+    this.host.onAsked(info !== null, isOver);
     if (info !== null && booked !== undefined) booked.usedNs = nowNs;
     return info;
   }

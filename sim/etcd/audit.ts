@@ -10,15 +10,18 @@
  */
 import type { Permission } from '../../core/api/auth.ts';
 import { AssertionError } from '../../core/base/assert.ts';
-import { type ByteString, emptyByteString } from '../../core/base/bytes.ts';
+import { type ByteString, emptyByteString, fromBytes, toText } from '../../core/base/bytes.ts';
 import { NodeIdTable } from '../../core/base/ids.ts';
+import { learnersMax } from '../../core/limits.ts';
 import type { Disk } from '../../core/ports.ts';
-import { emptyHardState } from '../../core/raft/entry.ts';
+import { emptyHardState, type Entry } from '../../core/raft/entry.ts';
+import { type ConfChange, ConfChangeType } from '../../core/raft/membership.ts';
+import { decodeConfChange } from '../../core/raft/wire.ts';
 import { isOfTheDisk } from '../../core/server/apply.ts';
 import { walDirectory } from '../../core/server/boot.ts';
 import type { MemberConfig } from '../../core/server/config.ts';
 import type { Member } from '../../core/server/member.ts';
-import { Alarms, type MemberState } from '../../core/server/state.ts';
+import { Alarms, type ClusterMember, type MemberState } from '../../core/server/state.ts';
 import type { Backend } from '../../core/storage/backend/backend.ts';
 import { Buckets } from '../../core/storage/backend/bucket_names.ts';
 import { formatSegmentName } from '../../core/storage/wal/record.ts';
@@ -69,6 +72,8 @@ export class Audit {
   private readonly looked: Record<'audited', number>;
   private readonly inventories: Seen = new Map();
   private readonly trees: Seen = new Map();
+  /** By member: the entry that removed it. It never comes back. */
+  private readonly removedAt = new Map<bigint, number>();
 
   constructor(nameOf: (member: number) => string, tell: Tell, looked: Record<'audited', number>) {
     this.nameOf = nameOf;
@@ -94,6 +99,8 @@ export class Audit {
     // These follow the log that is replayed, not the backend. As in etcd, a snapshot has no name that its member has not published.
     const tree = [
       `v2 index ${state.v2.currentIndex}`,
+      `cluster version ${state.membership.version}`,
+      ...state.membership.removed().map((id) => `the removed member ${state.ids.foreign(id)}`),
       ...state.membership
         .list()
         .map(
@@ -115,6 +122,27 @@ export class Audit {
     const counted = [...voters.map((each) => `voter ${each}`), ...learners.map((each) => `learner ${each}`)];
     this.compare(id, [`${name}'s raft`, counted], listed);
     if (status.role === 'leader') this.compare(id, [`${name}'s progress`, status.progress.map(part)], listed);
+  }
+
+  /** It has just applied this change of the members. All would make the same mistake, so to agree is not enough. */
+  onChange(
+    member: number,
+    entry: Entry,
+    before: readonly ClusterMember[],
+    { membership, ids }: MemberState,
+  ): void {
+    const change = decodeConfChange(entry.data, ids);
+    const words = ({ id, isLearner, peerUrls }: Seat): string =>
+      `${isLearner ? 'learner' : 'voter'} ${ids.foreign(id)} at ${peerUrls.join()}`;
+    const wasThere = before.some(({ id }) => id === change.nodeId);
+    const isGone = !wasThere && (this.removedAt.get(ids.foreign(change.nodeId)) ?? Infinity) < entry.index;
+    const owed = isGone ? before : changed(before, change);
+    if (owed.length < before.length) this.removedAt.set(ids.foreign(change.nodeId), entry.index);
+    this.compare(
+      member,
+      [this.nameOf(member), membership.list().map(words)],
+      [`what follows from entry ${entry.index}`, owed.map(words)],
+    );
   }
 
   onInventory(member: number, index: number, held: Inventory, stored: Inventory): void {
@@ -196,6 +224,28 @@ export class Audit {
         return this.tell('audited', `${holder} has ${alone}, and ${other} has not`, [member]);
     }
   }
+}
+
+type Seat = Pick<ClusterMember, 'id' | 'isLearner' | 'peerUrls'>;
+
+/** The members after a change; as before, if there would be no voter, too many learners, or two of one id or URL (etcd: ValidateConfigurationChange). */
+function changed(before: readonly Seat[], { type, nodeId: id, context }: ConfChange): readonly Seat[] {
+  const known = before.find((each) => each.id === id);
+  const others = before.filter((each) => each !== known);
+  if (type === ConfChangeType.removeNode) return others.some(({ isLearner }) => !isLearner) ? others : before;
+  const asked = JSON.parse(toText(fromBytes(context)) || '{}') as {
+    peerURLs?: string[] | null;
+    isPromote?: boolean;
+  };
+  if (asked.isPromote === true)
+    return known === undefined ? before : [...others, { ...known, isLearner: false }];
+  const peerUrls = asked.peerURLs ?? [];
+  if (others.some((each) => each.peerUrls.some((url) => peerUrls.includes(url)))) return before;
+  if (type === ConfChangeType.updateNode)
+    return known === undefined ? before : [...others, { ...known, peerUrls }];
+  const isLearner = type === ConfChangeType.addLearnerNode;
+  const hasRoom = !isLearner || others.filter((each) => each.isLearner).length < learnersMax;
+  return known === undefined && id !== 0 && hasRoom ? [...others, { id, isLearner, peerUrls }] : before;
 }
 
 /** What names a user or a role that is gone: it would count again for the next one of that name. */

@@ -113,6 +113,23 @@ export class CallHistory {
     return ++this.processes;
   }
 
+  /** A member has proposed this by itself. To the checkers it is a call that never gets its answer. */
+  addUnasked(member: string, request: EtcdRequest, callNs: number): void {
+    this.calls.push({
+      id: this.nextId(),
+      process: this.newProcess(),
+      client: member,
+      callNs,
+      callSequence: this.nextSequence(),
+      returnNs: -1,
+      returnSequence: -1,
+      request,
+      user: null,
+      isText: false,
+      outcome: null,
+    });
+  }
+
   /** Whether scripts used more of etcd than single keys by text. */
   get isMoreThanKeys(): boolean {
     return this.watches.length > 0 || this.calls.some(({ isText }) => !isText);
@@ -194,6 +211,8 @@ export class CallRecorder implements ClientObserver {
   /** Who calls in the history: the script, each keeper, and the client by itself can each have a call open. */
   private process: number;
   private readonly keepers = new Map<KeeperId, number>();
+  /** The last renewal of each keeper that goes on. */
+  private readonly kept = new Map<KeeperId, { readonly open: Open; readonly untilNs: number }>();
   private ownProcess = 0;
   /** When it last got a new token by itself; Infinity while it does. */
   private signedInNs = -Infinity;
@@ -277,7 +296,20 @@ export class CallRecorder implements ClientObserver {
     const { renewed } = this;
     if (renewed === null) return;
     this.renewed = null;
-    this.judge(renewed.open, renewed.open.attempts.onRenewed(renewed.ttlSeconds, stateOf(renewed.keeper)));
+    const { open, keeper, ttlSeconds } = renewed;
+    const state = stateOf(keeper);
+    this.judge(open, open.attempts.onRenewed(ttlSeconds, state));
+    if (state.kind === 'kept') this.kept.set(keeper, { open, untilNs: state.untilNs });
+  }
+
+  /** After a timer of the client. Who gives a lease up too soon does no wrong in any history, and can hold no lock. */
+  onTimer(stateOf: (keeper: KeeperId) => KeeperState): void {
+    for (const [keeper, { open, untilNs }] of this.kept) {
+      const state = stateOf(keeper);
+      if (state.kind !== 'kept') this.kept.delete(keeper);
+      if (state.kind === 'lost' && state.reason === 'silent' && this.world.scheduler.nowNs < untilNs)
+        this.judge(open, 'it has renewed a lease, and the client gives that up before its time');
+    }
   }
 
   private judge({ operation }: Open, wrong: string | null): void {

@@ -422,7 +422,10 @@ export class ClientActor implements ClientPorts {
   }
 
   timer(token: Token, life: number): void {
-    if (life === this.life) this.process.client.onTimer(token);
+    if (life !== this.life) return;
+    const { client, recorder } = this.process;
+    client.onTimer(token);
+    recorder.onTimer((keeper) => client.keeperState(keeper));
   }
 
   /** Something came on a watch stream; a client that reads slowly leaves it there. */

@@ -73,6 +73,8 @@ export class Cluster extends EventLoop implements StoryHost {
     v2.sender = (member, call, request) => this.processes[member - 1]?.v2Request(call, request) ?? false;
     v2Watches.opener = (member, request) => this.processes[member - 1]?.v2Watch(request) ?? null;
     invariants.expects = (violation) => this.interventions.copies.expects(violation);
+    this.world.onUnasked = (member, request) =>
+      this.history.addUnasked(`n${member}`, request, this.world.scheduler.nowNs);
     invariants.logs.forgives = (member) => this.interventions.copies.forgives(member);
   }
 

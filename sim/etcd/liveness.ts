@@ -309,8 +309,15 @@ const duties: readonly Duty[] = [
   },
   // A revoke that was lost is proposed again after 3 s; a leader looks for what has run out every half second.
   { withinMs: 10_000, owed: (trouble) => (trouble.hasQuorum ? unrevoked(trouble, 0) : []) },
-  // As in etcd, one that a change of users or roles overtakes is refused.
-  { withinMs: 700, owed: (trouble) => unrevoked(trouble, Math.max(trouble.calmFromNs, trouble.authMovedNs)) },
+  // As in etcd, one that a change of users or roles overtakes is refused, or an alarm.
+  {
+    withinMs: 700,
+    owed: (trouble) =>
+      unrevoked(
+        trouble,
+        Math.max(trouble.calmFromNs, trouble.authMovedNs, trouble.cluster.world.alarmsMovedNs),
+      ),
+  },
   {
     withinMs: 300,
     owed: ({ well, cluster }) =>
@@ -333,6 +340,18 @@ const duties: readonly Duty[] = [
         }
         return [];
       }),
+  },
+  {
+    withinMs: 300,
+    owed: ({ well, cluster }) =>
+      well
+        .filter(({ unproposed, openRequests }) => unproposed !== null && openRequests.has(unproposed))
+        // Nothing is sent to a leader that was removed.
+        .filter(({ member }) => member?.leader !== 0 && member?.state?.membership.removed().length === 0)
+        .filter(({ disk }) => disk.busyUntilNs < cluster.world.scheduler.nowNs + lookEveryNs)
+        .map(
+          ({ number }) => `n${number} knows a leader, and does not propose the put that has waited for one`,
+        ),
   },
   {
     withinMs: 500,

@@ -10,7 +10,13 @@ import { crc32c } from '../../core/base/bytes.ts';
 import type { BugSwitches } from '../../core/bugs.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { noFailpoint } from '../../core/ports.ts';
-import { type ConfState, type Entry, EntryType, SharedByEntry } from '../../core/raft/entry.ts';
+import {
+  type ConfState,
+  type Entry,
+  EntryType,
+  SharedByEntry,
+  type SnapshotMetadata,
+} from '../../core/raft/entry.ts';
 import type { Configuration } from '../../core/raft/membership.ts';
 import { entryRequests, isOfTheDisk } from '../../core/server/apply.ts';
 import { bootMember, walDirectory } from '../../core/server/boot.ts';
@@ -23,6 +29,7 @@ import {
   type RecoveryFacts,
 } from '../../core/server/observer.ts';
 import { type EtcdPorts, Tokens } from '../../core/server/ports.ts';
+import type { ClusterMember } from '../../core/server/state.ts';
 import { ConsistentIndex } from '../../core/storage/backend/backend.ts';
 import { parseSegmentName } from '../../core/storage/wal/record.ts';
 import { Kind, type RoleName, roleNames } from '../trace/kinds.ts';
@@ -33,7 +40,6 @@ import type { RandomStream } from '../world/random.ts';
 import type { TokenHolder } from './audit.ts';
 import { type Start, unreadableIn } from './conduct.ts';
 import { inSnapshot } from './invariants.ts';
-import type { KnownMember } from './quorums.ts';
 import type { World } from './world.ts';
 
 const { append: kindAppend, apply: kindApply, commit: kindCommit, role: kindRole, vote: kindVote } = Kind;
@@ -102,6 +108,9 @@ export class Observation implements MemberObserver {
   private appliedBefore = 0;
   /** Indexes of the changes of the members in its log, ascending. */
   private changes: number[] = [];
+  /** Whom it knows, and knew before the last change. */
+  private members: readonly ClusterMember[] = [];
+  private membersBefore: readonly ClusterMember[] = [];
   private snapshotsUnderWay = 0;
   private snapshotReportedNs = -Infinity;
   private readonly gauges: Gauges = emptyGauges();
@@ -173,6 +182,7 @@ export class Observation implements MemberObserver {
     const led = member?.role === 'leader' && member.term === first.term ? member.configuration : null;
     if (led !== null)
       world.invariants.conduct.onLeaderAppend(process.number, first.term, first.index, led.voters);
+    if (process.config.autoCompaction.mode !== 'off') this.noteCompactions(entries);
     // At its first start a member adds the first ones itself.
     if (hasChange && first.index > world.options.members) world.onMoment('change', process.number);
     if (first.index <= this.appendedIndex) {
@@ -181,6 +191,19 @@ export class Observation implements MemberObserver {
     }
     this.appendedIndex = first.index + entries.length - 1;
     world.trace.add(kindAppend, process.number, process.cause, first.index, entries.length, before, bytes);
+  }
+
+  /** Those that a member proposes by itself can't be told from a client's, which are then in the history twice. */
+  private noteCompactions(entries: readonly Entry[]): void {
+    for (const entry of entries) {
+      const read = entry.type === EntryType.normal ? entryRequests.of(entry) : null;
+      if (
+        read?.kind === 'v3' &&
+        read.request.kind === 'compact' &&
+        this.counted(`entry ${entry.index} ${entry.term}`) === 1
+      )
+        this.world.onUnasked(this.process.number, read.request);
+    }
   }
 
   private onChange({ index, term }: Entry): void {
@@ -206,9 +229,10 @@ export class Observation implements MemberObserver {
       this.world.invariants.conduct.onHandOver(number, term, to, this.appendedIndex);
   }
 
-  onSnapshotSent(): void {
-    const { number, config } = this.process;
-    const { upkeep } = this.world.invariants;
+  onSnapshotSent({ index, term }: SnapshotMetadata): void {
+    const { number, config, member } = this.process;
+    const { upkeep, answers } = this.world.invariants;
+    answers.onTold(number, `term of entry ${index}`, `${term}`, `${member?.termAt(index)}`);
     upkeep.onSnapshotSent(number, ++this.snapshotsUnderWay, config.snapshotsInFlightMax);
   }
 
@@ -250,13 +274,21 @@ export class Observation implements MemberObserver {
     this.logFilesAtApply = process.syncsDone.newLogFiles;
     process.appliedRevision = revision;
     if (entry.type !== EntryType.normal) world.invariants.conduct.changes.add(entry.index);
-    const alarms = process.member?.state?.alarms.count ?? 0;
-    if (alarms !== this.alarms) world.onMoment('alarm', process.number);
+    const state = process.member?.state;
+    if (entry.type === EntryType.confChange && state)
+      world.invariants.audit.onChange(process.number, entry, this.membersBefore, state);
+    const alarms = state?.alarms.count ?? 0;
+    if (alarms !== this.alarms) {
+      world.alarmsMovedNs = world.scheduler.nowNs;
+      world.onMoment('alarm', process.number);
+    }
     this.alarms = alarms;
     world.trace.add(kindApply, process.number, process.cause, entry.index, revision);
   }
 
-  onMembers(members: readonly KnownMember[], index: number, isChange: boolean): void {
+  onMembers(members: readonly ClusterMember[], index: number, isChange: boolean): void {
+    this.membersBefore = this.members;
+    this.members = members;
     this.world.invariants.ballots.onMembers(this.process.number, members, index);
     this.world.roster.learn(members, index);
     this.world.calmFromNs = Infinity;
@@ -312,6 +344,7 @@ export class Observation implements MemberObserver {
     });
     this.appendedIndex = firstIndex + entries.length - 1;
     this.snapshotIndex = facts.snapshotIndex;
+    this.members = facts.members;
     this.hasFoundLog = this.appendedIndex > 0;
     this.isRestored = true;
     this.changes = entries.filter(({ type }) => type !== EntryType.normal).map(({ index }) => index);
@@ -465,9 +498,9 @@ export class Observation implements MemberObserver {
   }
 
   private counted(kind: string): number {
-    const { durableMoments } = this.world;
-    const count = (durableMoments.get(kind) ?? 0) + 1;
-    durableMoments.set(kind, count);
+    const { momentCounts } = this.world;
+    const count = (momentCounts.get(kind) ?? 0) + 1;
+    momentCounts.set(kind, count);
     return count;
   }
 

@@ -84,6 +84,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   /** When it last sent a heartbeat. */
   beatNs = -Infinity;
   toldCommit = 0;
+  /** A put that came while it knew no leader, as long as it has proposed nothing since. */
+  unproposed: RequestId | null = null;
   hearing = new Hearing(this.clock);
   /** By member: how often it was asked for the hash of its data. */
   readonly hashesAsked: number[] = [];
@@ -112,6 +114,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   private succeeded = 0;
   /** The last watch stream that it has closed. */
   private refusedStream = -1;
+  private lastPeerAnswer: PeerAnswer | null = null;
 
   /** What its program has from the next start on. */
   private bugs: BugSwitches;
@@ -195,6 +198,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     const { answers } = this.world.invariants;
     const tokens = new WorldTokens(this, this.world.knob('authTokenTtlSeconds'), {
       passwordOf: (name) => this.member?.state?.auth.records.users.get(name)?.password,
+      hasApplied: (index) => index <= this.requireMember().appliedIndex,
       onAsked: (isKnown, isOver) => {
         if (!isKnown) answers.onRefusal(this.number, 'token', errors.invalidAuthToken.message, isOver);
         else if (isOver) answers.onTaken(this.number, 'token', errors.invalidAuthToken);
@@ -374,7 +378,11 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   peerCall(id: RequestId, from: number, call: PeerCall, cause: number): void {
     const arrived: ArrivedCall = { from: nodeId(from), call };
     this.hearing.heard(from);
+    this.lastPeerAnswer = null;
     this.handle(Input.peerCall, cause, id, arrived);
+    if (call.kind !== 'member_promote' || !this.serves) return;
+    const at = this.answering();
+    if (at !== null) this.world.invariants.answers.onPromotion(at, call.ID, this.lastPeerAnswer);
   }
 
   peerAnswer({ from, token, answer, sendEvent }: PeerAnswerEnvelope, incarnation: number): void {
@@ -429,6 +437,15 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       at === null ? null : dueRefusal(at, request, token !== emptyByteString && token !== worldToken);
     this.handle(Input.request, cause, id, envelope);
     const isOpen = this.openRequests.has(id);
+    // With a token it may wait for that.
+    if (
+      request.kind === 'put' &&
+      isOpen &&
+      token === emptyByteString &&
+      at?.member.leader === 0 &&
+      !at.state.auth.enabled
+    )
+      this.unproposed = id;
     if (due !== null && (isOpen || this.succeeded === id))
       invariants.answers.onTaken(this.number, request.kind, due);
     if (request.kind === 'move_leader' && isOpen && at?.state.auth.enabled === false) {
@@ -490,7 +507,10 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       return;
     }
     this.observation.compare();
-    if (this.member?.role === 'leader') this.hasLed = true;
+    if (this.member?.role === 'leader') {
+      this.hasLed = true;
+      this.unproposed = null;
+    }
     if (this.member?.stopped === true) this.observation.onStopped(this.member);
     if (this.member?.failed === true || this.member?.stopped === true) this.end();
   }
@@ -528,16 +548,18 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   answerPeer(id: RequestId, answer: PeerAnswer): void {
     if (answer.kind === 'lease_keep_alive' && answer.ttl > 0) this.renewed();
+    this.lastPeerAnswer = answer;
     this.transport.peers.answer(id, this.cause, answer);
   }
 
   send(_to: NodeId, message: Message): void {
     this.recordPromise(message);
+    if (message.type === MessageType.prop) this.unproposed = null;
     this.transport.sendMessage(this.number, this.cause, message);
   }
 
   sendSnapshot(_to: NodeId, message: Message, database: Uint8Array): void {
-    this.observation.onSnapshotSent();
+    if (message.type === MessageType.snap) this.observation.onSnapshotSent(message.snapshot.metadata);
     this.transport.sendSnapshot(this.number, this.cause, this.incarnation, message, database);
     this.world.onMoment('snapshotSent', this.number);
   }

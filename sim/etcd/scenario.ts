@@ -1,6 +1,7 @@
 /** Scenarios of etcd: what they may set, what their clients' scripts are given, and by which facts their goals go. */
 import type { EtcdClient } from '../../core/client/api.ts';
 import type { MemberLimits } from '../../core/limits.ts';
+import type { AutoCompaction } from '../../core/server/config.ts';
 import type { V2Operation, V2Request } from '../checkers/v2/operation.ts';
 import type { AnyScenario, Goal } from '../run/scenario.ts';
 import type { Knobs } from '../trace/run_info.ts';
@@ -39,6 +40,8 @@ export interface MemberSettings extends Partial<MemberLimits> {
   readonly persistLeaseCheckpoints?: boolean;
   /** The leader compares the members' data this often. */
   readonly corruptCheckMs?: number;
+  /** The leader compacts by itself. */
+  readonly autoCompaction?: AutoCompaction;
 }
 
 export type SometimesGoal = Goal<RunFacts>;

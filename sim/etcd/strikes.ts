@@ -408,13 +408,9 @@ function* cleanStop(story: Story, member: number): Script {
   yield* comeBack(story, member);
 }
 
-function clientsOf(story: Story): number[] {
-  return Array.from({ length: story.clientCount }, (_, at) => story.endpointOfClient(at + 1));
-}
-
 /** It does what it is asked, and for a while no client hears of that. What it has just said still arrives. */
 function* lostAnswers(story: Story, member: number): Script {
-  const clients = clientsOf(story);
+  const clients = story.clientEndpoints;
   if (clients.length === 0) return;
   yield* story.sleep(2);
   story.cutOneWay([member], clients);
@@ -424,7 +420,7 @@ function* lostAnswers(story: Story, member: number): Script {
 
 /** A follower misses its leader while nobody writes. So its log stays up to date, and only the others' loyalty keeps it from being elected. */
 function* idleDoubter(story: Story, member: number): Script {
-  const [clients, { members }, [doubter]] = [clientsOf(story), story, story.some(1, story.followers())];
+  const [clients, { members }, [doubter]] = [story.clientEndpoints, story, story.some(1, story.followers())];
   if (story.leader() !== member || doubter === undefined || clients.length === 0) return;
   story.cutOneWay(clients, members);
   yield* story.sleep(50);

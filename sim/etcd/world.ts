@@ -5,6 +5,7 @@
 import type { ClientResponse } from '../../core/api/rpcs.ts';
 import { crc32c, fromText, toBytes } from '../../core/base/bytes.ts';
 import type { BugSwitches } from '../../core/bugs.ts';
+import type { EtcdRequest } from '../checkers/history/etcd_history.ts';
 import { AnyWorld, ownEvents, WorldEvent } from '../run/world.ts';
 import type { ImportedRecord, Knobs } from '../trace/run_info.ts';
 import { hex32 } from '../trace/trace.ts';
@@ -44,12 +45,16 @@ export class World extends AnyWorld {
   readonly v2 = new V2Calls(this);
   readonly v2Watches = new V2Watches(this);
   readonly wireMode: boolean;
-  /** How often a member has called something durable, by the kind of moment. */
-  readonly durableMoments = new Map<string, number>();
+  /** How often each kind of moment has come on any member. */
+  readonly momentCounts = new Map<string, number>();
   /** What has come since then has met no trouble, by the last look at duties. A start or a new member does not wait for that. */
   calmFromNs = Infinity;
+  /** When an alarm last came or went on any member. */
+  alarmsMovedNs = 0;
   /** Told of what members do that makes them vulnerable. */
   onMoment: (moment: Moment, member: number) => void = () => undefined;
+  /** A request is in a log that may be no client's. */
+  onUnasked: (member: number, request: EtcdRequest) => void = () => undefined;
 
   constructor(options: WorldOptions) {
     const { seed, members, clients, spares = 0, links } = options;

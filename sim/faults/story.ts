@@ -200,6 +200,11 @@ export class Story extends WithVerbs implements Nemesis {
     throw new StoryError(`there is no client ${String(client)}: the run has ${clients}, counted from 1`);
   }
 
+  /** Those of all clients. */
+  get clientEndpoints(): number[] {
+    return Array.from({ length: this.clientCount }, (_, at) => this.endpointOfClient(at + 1));
+  }
+
   // --- how it waits and speaks
 
   sleep(ms: number): Script {

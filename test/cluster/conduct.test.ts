@@ -860,10 +860,11 @@ describe('a mistake that has done no harm yet', () => {
     expect(sentences).toBe('ownState: n1 tells as its leases none, and has 7');
   });
 
-  it('a token that is forgotten before its time', () => {
+  it('a token that is forgotten before its time, or refused before its entry', () => {
     const isOver: boolean[] = [];
     const tokens = new BookedTokens({ below: () => 0 }, 5, {
       passwordOf: nothing,
+      hasApplied: (index) => index <= 9,
       onAsked: (isKnown, each) => isKnown || isOver.push(each),
     });
     tokens.enable();
@@ -871,7 +872,8 @@ describe('a mistake that has done no harm yet', () => {
     expect(tokens.info(fromText('t.9'), 1, 4 * nsPerSecond)).not.toBeNull();
     vi.spyOn(SimpleTokens.prototype, 'info').mockReturnValue(null);
     for (const second of [8, 9]) tokens.info(fromText('t.9'), 1, second * nsPerSecond);
-    expect(isOver).toEqual([false, true]);
+    for (const token of ['u.10', 'u.9']) tokens.info(fromText(token), 1, 0);
+    expect(isOver).toEqual([false, true, false, true]);
   });
 });
 
