@@ -436,9 +436,13 @@ export function checkAuth(
 ): { readonly checks: readonly HistoryCheck[]; readonly violations: readonly HistoryViolation[] } {
   const options = { stepsMax, guarantee: authGuarantee, ...(time === undefined ? {} : { time }) };
   for (let length = history.length, halvings = 0; ; length >>= 1, halvings++) {
-    const report = judgeHistory(firstOf(history, length), authModel, options);
+    const part = firstOf(history, length);
+    const report = judgeHistory(part, authModel, options);
     if (report.verdict === 'unknown' && halvings < halvingsMax) continue;
-    return report;
+    // To find the culprit is to search a dozen times more. Without the steps for that, the last operation would be named.
+    return report.verdict === 'violation'
+      ? judgeHistory(part, authModel, { ...options, stepsMax: 20 * stepsMax })
+      : report;
   }
 }
 

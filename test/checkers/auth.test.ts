@@ -1,10 +1,11 @@
 /** The model of users and roles agrees with what a member's store does, and notices one answer that is not that store's. */
+import { expect, it } from 'vitest';
 import { type ErrorName, errorNames, errors } from '../../core/api/errors.ts';
 import { isAuthRequest, type SuccessResponse } from '../../core/api/rpcs.ts';
 import { fromText } from '../../core/base/bytes.ts';
 import { applyAuthRequest, checkAuth as refusalOf } from '../../core/server/apply_auth.ts';
 import { authKinds } from '../../scenarios/workloads/any_calls.ts';
-import { authModel } from '../../sim/checkers/auth.ts';
+import { authModel, checkAuth } from '../../sim/checkers/auth.ts';
 import type { AuthInput, AuthOperation, AuthOutput } from '../../sim/checkers/history/etcd_history.ts';
 import { judgeByModel } from '../../sim/checkers/linearizability/wing_gong_lowe.ts';
 import { anyClientRequest } from '../../sim/etcd/any_request.ts';
@@ -101,4 +102,15 @@ describeSensitivity('users, roles and what they allow', {
       },
     ],
   },
+});
+
+it('names the wrong answer of a long history, not its last one', () => {
+  const [model] = told(0, 1) as [AuthOperation];
+  const input = { user: null, request: { kind: 'put', put: { key: fromText('a') } } } as const;
+  const history = Array.from({ length: 9000 }, (_, id): AuthOperation => {
+    const times = { callNs: 2 * id, callSequence: 2 * id, returnNs: 2 * id + 1, returnSequence: 2 * id + 1 };
+    const output = id === 8900 ? 'permissionDenied' : ({ kind: 'put' } as SuccessResponse);
+    return { ...model, ...times, id, input, outcome: { status: 'ok', output } };
+  });
+  expect(checkAuth(history, undefined).violations[0]?.operations[0]).toBe(8900);
 });
