@@ -13,6 +13,7 @@ import { inspect, types } from 'node:util';
 import { isMainThread } from 'node:worker_threads';
 import { crc32c } from '../../core/base/bytes.ts';
 import { packageRoot, startThread } from '../../core/real/config/package_root.ts';
+import { memberDefaults } from '../../core/server/config.ts';
 import type { Scenario } from '../../sim/etcd/scenario.ts';
 import { rolldownFor } from '../../sim/programs/bundler.ts';
 import { hosted } from '../../sim/programs/host.ts';
@@ -205,6 +206,7 @@ const mistakes = new Set(['StoryError', 'ScriptError', 'DeterminismError', 'Mode
  */
 export function withLines(path: string, scenario: Scenario): Scenario {
   refuseUnknownFields(path, scenario);
+  refuseWrongSettings(path, scenario);
   const called = <Result>(work: () => Result): Result => {
     try {
       return work();
@@ -282,6 +284,34 @@ function refuseUnknownFields(path: string, scenario: Scenario): void {
   if (unknown === undefined) return;
   const hint = hintFor(unknown, known, `There are ${known.join(', ')}.`);
   throw new UsageError(`${placeOfField(path, unknown)}: a scenario has no \`${unknown}\`. ${hint}`);
+}
+
+/** A mistaken setting would do nothing, or end a member as if etcd had a bug. */
+function refuseWrongSettings(path: string, { member = {} }: Scenario): void {
+  const known = Object.keys(memberDefaults);
+  for (const [name, value] of Object.entries(member)) {
+    const place = placeOfField(path, name);
+    if (!known.includes(name))
+      throw new UsageError(
+        `${place}: a member has no setting \`${name}\`. ${hintFor(name, known, 'docs/SCENARIOS.md tells of them.')}`,
+      );
+    const expected = expectedOfSetting(name, value);
+    if (expected !== null)
+      throw new UsageError(`${place}: expected \`${name}\` to be ${expected}, found ${inspect(value)}.`);
+  }
+}
+
+/** Null if the value will do. */
+function expectedOfSetting(name: string, value: unknown): string | null {
+  if (name === 'autoCompaction') {
+    const { mode, ms, revisions } = Object(value) as Readonly<Record<string, unknown>>;
+    const kept = mode === 'periodic' ? ms : mode === 'revision' ? revisions : null;
+    if (mode === 'off' || (Number.isSafeInteger(kept) && Number(kept) > 0)) return null;
+    return "{ mode: 'periodic', ms: N }, { mode: 'revision', revisions: N } or { mode: 'off' }, with N from 1 on";
+  }
+  const type = typeof Reflect.get(memberDefaults, name);
+  if (type === 'number') return typeof value === 'number' && value >= 0 ? null : 'a number from 0 on';
+  return typeof value === type ? null : `of type ${type}`;
 }
 
 /** What a person's function has returned, if it can be meant. Anything is a state to a search, so a mistaken `step` would explain every history. */

@@ -33,6 +33,9 @@ it.each([
   ["*workload({ etcd }) { yield* etcd.txn({ compare: [{ key: '键' }] }); }", "found text: write bytes('键')"],
   ["*workload({ etcd }) { yield* etcd.put('a', Buffer.from('1')); }", 'expected a byte string'],
   ["*workload(client) { yield* client.put('a', 1); }", 'put(...): expected text, found 1'],
+  ['*workload() {}, member: { prevote: false }', 'no setting `prevote`. Did you mean preVote?'],
+  ["*workload() {}, member: { quotaBytes: '1 MB' }", "`quotaBytes` to be a number from 0 on, found '1 MB'"],
+  ["*workload() {}, member: { autoCompaction: { mode: 'periodic' } }", "to be { mode: 'periodic', ms: N }"],
 ])('%s', (script, sentence) => {
   const { err, code } = ran(`export default { ${usual},\n${script} }`);
   expect(err).toMatch(/^\S+a\.mjs:2\b.*\n$/);
