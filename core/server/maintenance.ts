@@ -240,6 +240,8 @@ export class Compactor {
     const { context } = this;
     // By what was done, not by what was proposed: a proposal may be dropped, and the revision may not move again (etcd tries again, too).
     if (revision <= 0 || revision <= context.state.store.compactRevision || !isLeader(context)) return;
+    // It would be refused, at each look.
+    if (context.state.alarms.has('CORRUPT')) return;
     context.proposer.propose(
       { kind: 'compact', compact: { revision } },
       null,

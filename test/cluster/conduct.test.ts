@@ -305,6 +305,17 @@ describe('a mistake that has done no harm yet', () => {
     },
   );
 
+  it('a leader that compacts by itself does not fill its log while it is corrupt', () => {
+    const alarm = { kind: 'alarm', alarm: { action: 'ACTIVATE', memberID: 1n, alarm: 'CORRUPT' } } as const;
+    const member = { autoCompaction: { mode: 'periodic', ms: 200 } } as const;
+    const run = openRun({ scenario: { ...calm, members: 1, member, ...asking(put, alarm) }, seed: '1' });
+    const [early, late] = [3, 4].map((seconds) => {
+      run.runUntil(seconds * nsPerSecond);
+      return run.cluster.processes[0]?.member?.commitIndex;
+    });
+    expect(late).toBe(early);
+  });
+
   it('a write that does not fit, and is taken', () => {
     const full = { ...asking(put), member: { quotaBytes: 1 } };
     expect(found(3, full)).toBe('');
