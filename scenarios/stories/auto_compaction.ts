@@ -28,8 +28,8 @@ function* untilCompacted(client: WorkloadClient, revision: number, calledNs: num
   const pauseMs = 100;
   for (let quietMs = 0; quietMs < dueMs; yield* client.sleep(pauseMs)) {
     const got = yield* etcd.get(bytes(`c${client.number}`), { revision });
-    if (got.status === 'ok') quietMs += client.over ? pauseMs : 0;
-    else if (got.message === errors.compacted.message) {
+    if (client.over) quietMs += pauseMs;
+    if (got.status !== 'ok' && got.message === errors.compacted.message) {
       const keptMs = Math.floor(((yield* etcd.now()) - calledNs) / nsPerMs);
       return client.note(
         keptMs < retentionMs ? 'wrong' : 'compacted',
@@ -69,7 +69,7 @@ export const autoCompaction: Scenario = {
       name: 'history is kept for its time',
       guarantee:
         'A revision can be read for as long as history is to be kept, and is compacted when a newer one is that old (etcd: --auto-compaction-retention).',
-      detail: '',
+      detail: `${notes.length} revisions`,
       violations: notes
         .filter(({ topic }) => topic === 'wrong')
         .map(({ data, ns }) => ({ sentence: String(data), atNs: ns })),

@@ -4,7 +4,7 @@ import { nodeId } from '../../core/base/ids.ts';
 import { bytes } from '../../core/client/keys.ts';
 import type { Scenario, WorkloadClient } from '../../sim/etcd/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { mixedRegisters, registers } from '../workloads/registers.ts';
+import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 import { noted, roles } from '../workloads/traffic.ts';
 
 /** Members from this number on have no machine. They come as learners and never catch up, so the quorum stays as it is. */
@@ -20,7 +20,8 @@ function* operator(client: WorkloadClient): Script {
     client.note(outcome.status === 'ok' ? request.kind : outcome.message, {});
     if (request.kind === 'member_remove' && random.chance(1, 3)) absent++;
     yield* client.sleep(random.between(20, 300));
-    if (request.kind === 'alarm') yield* disarm(client);
+    // In each turn: an alarm may come late, or its end may be lost.
+    yield* disarm(client);
   }
   // One that was given up may still be raised.
   for (let quiet = 0; quiet < 5; yield* client.sleep(500)) quiet = (yield* disarm(client)) ? quiet + 1 : 0;
@@ -57,6 +58,14 @@ function* disarm({ etcd }: WorkloadClient): Script<boolean> {
   return alarms.length === 0;
 }
 
+/** Ordinary traffic, which ends with the load: the run waits for all clients. */
+function* user(client: WorkloadClient): Script {
+  const script = etcdTraffic({ mix: etcdMixes.EtcdPutDeleteLease, pauseMeanMs: 80, anyCallsPer100: 50 })(
+    client,
+  );
+  for (let step = script.next(); step.done !== true && !client.over;) step = script.next(yield step.value);
+}
+
 export const carelessOperators: Scenario = {
   name: 'careless-operators',
   sentence:
@@ -66,10 +75,7 @@ export const carelessOperators: Scenario = {
   durationMs: 25_000,
   windDownMs: 30_000,
   member: { snapshotCount: 100, catchUpEntries: 10 },
-  workload: roles(
-    [{ clients: 2, workload: operator }],
-    registers({ ...mixedRegisters, pauseMeanMs: 80, anyCallsPer100: 50 }),
-  ),
+  workload: roles([{ clients: 2, workload: operator }], user),
   *nemesis(story) {
     for (;;) {
       // Members are added only when all voters have been connected for 5 s.

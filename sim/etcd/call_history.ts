@@ -662,11 +662,14 @@ function authHistoryOf({ calls, authCalls }: CallHistory): AuthOperation[] {
     .sort((a, b) => a.callSequence - b.callSequence);
 }
 
-function authOutcomeOf({ outcome }: Pick<RecordedCall, 'outcome'>): AuthOperation['outcome'] {
+function authOutcomeOf({ request, outcome }: RecordedCall<ClientRequest>): AuthOperation['outcome'] {
   if (outcome === null || outcome.status === 'unknown') return { status: 'unknown' };
   if (outcome.status === 'ok') return { status: 'ok', output: outcome.response };
   const error = outcome.error === null ? null : authRefusalOf(outcome.message);
-  return error === null ? { status: 'fail' } : { status: 'ok', output: error };
+  // A call that has waited in vain for a new token was never sent, and is given the sign-in's error.
+  const isOfSignIn =
+    request.kind !== 'authenticate' && (error === 'authFailed' || error === 'noPasswordUser');
+  return error === null || isOfSignIn ? { status: 'fail' } : { status: 'ok', output: error };
 }
 
 /** Refusals that say something about the store. */

@@ -96,10 +96,13 @@ it.each<[string, RegExp, () => void]>([
       }),
   ],
 ])('%s: %s', (name, sentence, mistake) => {
+  // Not every run comes to every moment. A swarm of 300 makes these four.
   const found = (): string[] =>
-    runScenario({ scenario: findScenario(name) as Scenario, seed: '1' }).info.verdict.violations.map(
-      (each) => each.sentence,
-    );
+    ['1', '2', '3', '4']
+      .flatMap(
+        (seed) => runScenario({ scenario: findScenario(name) as Scenario, seed }).info.verdict.violations,
+      )
+      .map((each) => each.sentence);
   expect(found()).toEqual([]);
   mistake();
   expect(found().join('\n')).toMatch(sentence);
