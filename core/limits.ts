@@ -69,6 +69,15 @@ export const learnerReadyPercent = 90;
 export const v2SyncIntervalMs = 500;
 /** Automatic compaction that keeps a number of revisions looks this often (etcd: revInterval); one by time looks at least ten times per period. */
 export const autoCompactionIntervalMs = 5 * 60 * 1000;
+
+/** What is kept when nobody compacts by hand (etcd --auto-compaction-mode and -retention). */
+export type AutoCompaction =
+  | { readonly mode: 'off' }
+  /** Keeps this many revisions. */
+  | { readonly mode: 'revision'; readonly revisions: number }
+  /** Keeps what was current within this time. */
+  | { readonly mode: 'periodic'; readonly ms: number };
+
 /** A member that was removed says goodbye for this long before it stops. */
 export const removedGraceMs = 1000;
 

@@ -2,6 +2,7 @@
 import type { NodeId, NodeIdTable } from '../base/ids.ts';
 import { type BugSwitches, noBugs } from '../bugs.ts';
 import {
+  type AutoCompaction,
   electionTicks,
   heartbeatIntervalMs,
   leaseCheckpointIntervalMs,
@@ -19,14 +20,6 @@ export interface InitialMember {
   readonly name: string;
   readonly peerUrls: readonly string[];
 }
-
-/** What is kept when nobody compacts by hand (etcd --auto-compaction-mode and -retention). */
-export type AutoCompaction =
-  | { readonly mode: 'off' }
-  /** Keeps this many revisions. */
-  | { readonly mode: 'revision'; readonly revisions: number }
-  /** Keeps what was current within this time. */
-  | { readonly mode: 'periodic'; readonly ms: number };
 
 export interface MemberConfig extends MemberLimits {
   readonly id: NodeId;

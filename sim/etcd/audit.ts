@@ -133,7 +133,7 @@ export class Audit {
   ): void {
     const change = decodeConfChange(entry.data, ids);
     const words = ({ id, isLearner, peerUrls }: Seat): string =>
-      `${isLearner ? 'learner' : 'voter'} ${ids.foreign(id)} at ${peerUrls.join()}`;
+      `${isLearner ? 'learner' : 'voter'} ${ids.foreign(id)} (peers: ${peerUrls.join()})`;
     const wasThere = before.some(({ id }) => id === change.nodeId);
     const isGone = !wasThere && (this.removedAt.get(ids.foreign(change.nodeId)) ?? Infinity) < entry.index;
     const owed = isGone ? before : changed(before, change);

@@ -200,7 +200,7 @@ export class Observation implements MemberObserver {
       if (
         read?.kind === 'v3' &&
         read.request.kind === 'compact' &&
-        this.counted(`entry ${entry.index} ${entry.term}`) === 1
+        this.counted(`${entry.index}/${entry.term}`) === 1
       )
         this.world.onUnasked(this.process.number, read.request);
     }

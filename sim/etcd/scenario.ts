@@ -1,7 +1,6 @@
 /** Scenarios of etcd: what they may set, what their clients' scripts are given, and by which facts their goals go. */
 import type { EtcdClient } from '../../core/client/api.ts';
-import type { MemberLimits } from '../../core/limits.ts';
-import type { AutoCompaction } from '../../core/server/config.ts';
+import type { AutoCompaction, MemberLimits } from '../../core/limits.ts';
 import type { V2Operation, V2Request } from '../checkers/v2/operation.ts';
 import type { AnyScenario, Goal } from '../run/scenario.ts';
 import type { Knobs } from '../trace/run_info.ts';

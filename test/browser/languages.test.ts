@@ -41,7 +41,7 @@ describePage('the language of the page', (stage) => {
     await page.waitForSelector('.try li');
     expect(await page.locator('.error').innerText()).toContain('没有场景 "alchemy"');
     expect(await page.locator('.try').innerText()).not.toMatch(english);
-    for (const words of ['草率', 'careless']) {
+    for (const words of ['草率', 'careless upgrade']) {
       await page.locator('.find').fill(words);
       expect(await page.locator('.try a').count()).toBe(1);
     }

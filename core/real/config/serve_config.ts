@@ -3,9 +3,8 @@
  * ConfigError, with etcd's words where it has some.
  */
 import { compareStrings } from '../../base/bytes.ts';
-import { quotaBytes as standardQuotaBytes } from '../../limits.ts';
+import { type AutoCompaction, quotaBytes as standardQuotaBytes } from '../../limits.ts';
 import type { LogLevel } from '../../ports.ts';
-import type { AutoCompaction } from '../../server/config.ts';
 import { type JwtAlgorithm, jwtAlgorithms, jwtTtlSeconds } from '../../store/auth/tokens.ts';
 import { ConfigError } from './errors.ts';
 import { type FlagValues, parseDuration } from './flags.ts';
