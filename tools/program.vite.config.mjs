@@ -61,12 +61,12 @@ const requireOnlyInNode = {
       : null,
 };
 
-/** The bundler indents with tabs, 200 kB of them; no text of the sources has one at the start of a line. Lines and names stay. */
+/** The bundler indents with tabs, 200 kB of them, and notes each source's path; no text of the sources begins a line so. Lines and names stay. */
 const withoutIndentation = {
   name: 'without-indentation',
   generateBundle(_, files) {
     for (const file of Object.values(files))
-      if (file.type === 'chunk') file.code = file.code.replace(/^\t+/gm, '');
+      if (file.type === 'chunk') file.code = file.code.replace(/^\t+|^\/\/ [\w@./-]+\.[cm]?[jt]s$/gm, '');
   },
 };
 

@@ -69,7 +69,10 @@ function copyTypes() {
     Object.values(exports).flatMap(({ types }) => types?.replace('./dist/types/', '') ?? []),
   );
   for (const path of paths) {
-    const text = readFileSync(join(root, 'dist', path), 'utf8');
+    // Their maps are not in the package.
+    const text = readFileSync(join(root, 'dist', path), 'utf8')
+      .replace(/^\/\/# sourceMappingURL=.*/m, '')
+      .replace(/^(?: {4})+/gm, (spaces) => '\t'.repeat(spaces.length / 4));
     for (const [, target] of text.matchAll(/(?:from |import\()['"](\.[^'"]+)\.ts['"]/g))
       paths.add(join(dirname(path), `${target}.d.ts`));
     const copy = join(root, 'dist/types', path);
