@@ -34,6 +34,9 @@ function* twoChanges(story: Story, leader: number, heir: number): Script<readonl
   const addition = random.chance(1, 4) ? 'addLearner' : 'addMember';
   for (const [position, member] of chosen.entries()) {
     const via = position === 0 || story.leader() === 0 ? leader : story.leader();
+    // A leader of two that removes itself may be gone before the other hears of the commit. That one then waits for its vote for ever, as in etcd.
+    const voters = story.members.filter((each) => !story.isLearner(each));
+    if (member === via && voters.length <= 2) break;
     story.ask(grows ? addition : 'removeMember', member, via);
     if (position === 0) yield* between(story, leader, heir);
   }
