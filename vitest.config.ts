@@ -5,7 +5,7 @@ import './test/etcd_process.ts';
 export default withCompiled({
   test: {
     include: ['test/**/*.test.ts'],
-    // `.ci/run` has these as steps of their own: test:browser, test:long, test:oracle, test:package.
+    // These are separate suites: test:browser, test:long, test:oracle, test:package.
     exclude: [
       'test/browser/**',
       'test/long/**',
@@ -15,8 +15,9 @@ export default withCompiled({
       'node_modules/**',
     ],
     setupFiles: ['test/seed.ts'],
-    testTimeout: 30_000,
-    hookTimeout: 30_000,
+    // Timeouts detect hangs. They must not measure speed, because the machine may be busy.
+    testTimeout: 120_000,
+    hookTimeout: 120_000,
     // The code under test keeps no state between runs (a rule of the house), so files may share a worker's modules.
     isolate: false,
     // Vitest leaves a core free, which is half of a small machine.

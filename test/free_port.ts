@@ -1,18 +1,48 @@
-import { randomInt } from 'node:crypto';
-import { createServer } from 'node:net';
+/**
+ * Ports for servers that must know their address before they start, such as cluster members.
+ *
+ * Probing alone is a race: another process can take the port before the server listens, or while it restarts.
+ * So the ports lie below the kernel's ephemeral range, and each test process reserves a block of them by
+ * listening on the block's first port until it exits.
+ */
+import { createServer, type Server } from 'node:net';
 
-/** Below those that the kernel gives out by itself: one of these could go to anybody's outgoing connection before its member listens. */
-const [low, count] = [12_000, 20_000];
-let next = randomInt(count);
+/** Above the fixed ports in the documentation's examples, and below 32768. */
+const firstPort = 23_000;
+const blockSize = 200;
+const blockCount = 45;
 
-/** A port on which nobody listens now, and another at each call. */
-export async function freePort(): Promise<number> {
-  for (;;) {
-    const port = low + (next++ % count);
+let block: Promise<number> | undefined;
+let issued = 0;
+
+/** Resolves to null if the port is in use. */
+function tryListen(port: number): Promise<Server | null> {
+  return new Promise((resolve) => {
     const server = createServer();
-    const isFree = await new Promise<boolean>((resolve) => {
-      server.on('error', () => resolve(false)).listen(port, () => server.close(() => resolve(true)));
-    });
-    if (isFree) return port;
+    server.on('error', () => resolve(null)).listen(port, () => resolve(server));
+  });
+}
+
+async function reserveBlock(): Promise<number> {
+  for (let index = 0; index < blockCount; index++) {
+    const start = firstPort + index * blockSize;
+    const lock = await tryListen(start);
+    if (lock === null) continue;
+    lock.unref();
+    return start;
   }
+  throw new Error(`all ${blockCount} blocks of test ports are reserved: run fewer test workers`);
+}
+
+/** Returns an unused port that no other test process will get. Cycles through this process's block. */
+export async function freePort(): Promise<number> {
+  const start = await (block ??= reserveBlock());
+  for (let attempt = 1; attempt < blockSize; attempt++) {
+    const port = start + 1 + (issued++ % (blockSize - 1));
+    const probe = await tryListen(port);
+    if (probe === null) continue;
+    await new Promise((resolve) => probe.close(resolve));
+    return port;
+  }
+  throw new Error(`all ports from ${start} to ${start + blockSize - 1} are in use`);
 }

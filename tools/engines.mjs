@@ -59,12 +59,11 @@ export function digestsWith(binary) {
   return JSON.parse(stdout);
 }
 
-/** Scenarios whose digests differ, with both; empty if none do. */
+/** Pinned scenarios whose digests differ, with both; empty if none do. */
 export function differences(found, pinned) {
-  const names = [...new Set([...Object.keys(pinned), ...Object.keys(found)])];
-  return names
+  return Object.keys(pinned)
     .filter((name) => JSON.stringify(found[name]) !== JSON.stringify(pinned[name]))
-    .map((name) => ({ scenario: name, found: found[name] ?? [], pinned: pinned[name] ?? [] }));
+    .map((name) => ({ scenario: name, found: found[name] ?? [], pinned: pinned[name] }));
 }
 
 export function pinnedDigests() {

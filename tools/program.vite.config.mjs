@@ -54,26 +54,20 @@ const requireOnlyInNode = {
   name: 'require-only-in-node',
   renderChunk: (code, { name }) =>
     name === 'rolldown-runtime'
-      ? code.replace(
-          'import { createRequire } from "node:module";',
-          'const createRequire = (url) => globalThis.process?.getBuiltinModule?.("node:module").createRequire(url);',
-        )
+      ? {
+          code: code.replace(
+            'import { createRequire } from "node:module";',
+            'const createRequire = (url) => globalThis.process?.getBuiltinModule?.("node:module").createRequire(url);',
+          ),
+          map: null,
+        }
       : null,
-};
-
-/** The bundler indents with tabs, 200 kB of them, and notes each source's path; no text of the sources begins a line so. Lines and names stay. */
-const withoutIndentation = {
-  name: 'without-indentation',
-  generateBundle(_, files) {
-    for (const file of Object.values(files))
-      if (file.type === 'chunk') file.code = file.code.replace(/^\t+|^\/\/ [\w@./-]+\.[cm]?[jt]s$/gm, '');
-  },
 };
 
 export default defineConfig(({ mode }) => ({
   root,
   publicDir: false,
-  plugins: [listedScenarios, requireOnlyInNode, withoutIndentation],
+  plugins: [listedScenarios, requireOnlyInNode],
   ssr: { noExternal: bundled },
   build: {
     ssr: true,
@@ -82,6 +76,7 @@ export default defineConfig(({ mode }) => ({
     emptyOutDir: true,
     target: 'node20',
     minify: false,
+    sourcemap: true,
     rolldownOptions: {
       // With `minify: false` below: what users run does what the sources do. A bundler drops a call whose value nobody takes, though it may be there
       // for what it throws. All of what this keeps is half a kilobyte.
@@ -93,7 +88,9 @@ export default defineConfig(({ mode }) => ({
         // Names in a stack trace are those of the sources.
         minifyInternalExports: false,
         minify: false,
-        comments: { legal: true, jsdoc: false },
+        // The maps embed the sources. Their paths stay under dist/program, which is how detcd distinguishes
+        // its own stack frames from a user's.
+        sourcemapPathTransform: (path) => path.replace(/^(?:\.\.[\\/])+/, ''),
         codeSplitting: {
           groups: [
             // All that `detcd --help` and `detcd list` need of them.

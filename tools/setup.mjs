@@ -62,17 +62,15 @@ export function bundle() {
   bundleTo('viz', 'viz/vite.config.ts', ['viz', ...shared]);
 }
 
-/** The declarations that the package's exports lead to, and no others: all of them would be a quarter of its size. */
+/** Copies the declarations that are reachable from the package's exports to dist/types. */
 function copyTypes() {
   const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const paths = new Set(
     Object.values(exports).flatMap(({ types }) => types?.replace('./dist/types/', '') ?? []),
   );
   for (const path of paths) {
-    // Their maps are not in the package.
-    const text = readFileSync(join(root, 'dist', path), 'utf8')
-      .replace(/^\/\/# sourceMappingURL=.*/m, '')
-      .replace(/^(?: {4})+/gm, (spaces) => '\t'.repeat(spaces.length / 4));
+    // Declaration maps cannot embed sources, so in the package they would point at missing files.
+    const text = readFileSync(join(root, 'dist', path), 'utf8').replace(/^\/\/# sourceMappingURL=.*/m, '');
     for (const [, target] of text.matchAll(/(?:from |import\()['"](\.[^'"]+)\.ts['"]/g))
       paths.add(join(dirname(path), `${target}.d.ts`));
     const copy = join(root, 'dist/types', path);

@@ -7,11 +7,9 @@
  */
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { gzipSync } from 'node:zlib';
 import MessageFormat from '@messageformat/core';
 import compileModule from '@messageformat/core/compile-module.js';
 import { build, defineConfig, type Plugin } from 'vite';
-import { keyOf } from './model/text.ts';
 
 const tracePlaceholder = '__DETCD_TRACE__';
 const page = 'index.html';
@@ -82,25 +80,29 @@ function catalogues(): Plugin {
   };
 }
 
-/** A message with nothing but places for values needs no code. These are nearly all, and are packed: the package has them twice. */
+/** The source of a module that exports a `Catalogue`. Messages without arguments stay strings. */
 function catalogueModule(language: string): string {
   const file = readFileSync(new URL(`languages/${language}.json`, import.meta.url), 'utf8');
-  const sections = JSON.parse(file) as Record<string, Record<string, string>>;
-  const own = Object.entries({ ...sections['page'], ...sections['lessons'], ...sections['stories'] }).map(
-    ([english, message]) => [keyOf(english), message] as const,
+  const {
+    page: ui,
+    lessons,
+    stories,
+    simulator,
+    pieces,
+  } = JSON.parse(file) as Record<string, Record<string, string>>;
+  const sections = { messages: { ...ui, ...lessons, ...stories }, simulator: { ...simulator, ...pieces } };
+  const where = (texts: Record<string, string>, hasArguments: boolean): Record<string, string> =>
+    Object.fromEntries(
+      Object.entries(texts).filter(([, text]) => text !== '' && text.includes('{') === hasArguments),
+    );
+  const compiled = compileModule(new MessageFormat(language), {
+    messages: where(sections.messages, true),
+    simulator: where(sections.simulator, true),
+  });
+  const fields = Object.entries(sections).map(
+    ([name, texts]) => `${name}: { ...${JSON.stringify(where(texts, false))}, ...compiled.${name} }`,
   );
-  const said = Object.entries({ ...sections['simulator'], ...sections['pieces'] });
-  const those = (isPlain: boolean) => {
-    const isMeant = ([, message]: readonly [string, string]): boolean =>
-      /^(?:[^{}']|\{\w+\})*$/.test(message) === isPlain;
-    return {
-      messages: Object.fromEntries(own.filter(isMeant)),
-      simulator: Object.fromEntries(said.filter(isMeant)),
-    };
-  };
-  const packed = gzipSync(JSON.stringify(those(true)), { level: 9 }).toString('base64');
-  const code = compileModule(new MessageFormat(language), those(false));
-  return code.replace('export default {', `export default { packed: '${packed}',`);
+  return `${compiled.replace('export default', 'const compiled =')};\nexport default { ${fields.join(', ')} };`;
 }
 
 /** Moves a script to the end of the body, where the elements it looks for exist. */
@@ -143,8 +145,7 @@ export default defineConfig({
     emptyOutDir: true,
     target: 'es2023',
     modulePreload: { polyfill: false },
-    // A source map would be most of what is published.
-    sourcemap: false,
+    sourcemap: true,
     license: { fileName: 'LICENSES.md' },
     // The standalone page is a build within the build, which takes as long.
     rolldownOptions: {

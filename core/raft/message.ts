@@ -7,6 +7,7 @@
 import { type ByteString, emptyByteString } from '../base/bytes.ts';
 import { type NodeId, noNode } from '../base/ids.ts';
 import type { Entry, HardState, Snapshot } from './entry.ts';
+import { messageTypeNames } from './message_names.ts';
 
 /** The numbers are raftpb's, so that messages can go over the wire to a real etcd. */
 export const MessageType = {
@@ -36,33 +37,6 @@ export const MessageType = {
   forgetLeader: 23,
 } as const;
 export type MessageType = (typeof MessageType)[keyof typeof MessageType];
-
-const messageTypeNames = [
-  'MsgHup',
-  'MsgBeat',
-  'MsgProp',
-  'MsgApp',
-  'MsgAppResp',
-  'MsgVote',
-  'MsgVoteResp',
-  'MsgSnap',
-  'MsgHeartbeat',
-  'MsgHeartbeatResp',
-  'MsgUnreachable',
-  'MsgSnapStatus',
-  'MsgCheckQuorum',
-  'MsgTransferLeader',
-  'MsgTimeoutNow',
-  'MsgReadIndex',
-  'MsgReadIndexResp',
-  'MsgPreVote',
-  'MsgPreVoteResp',
-  'MsgStorageAppend',
-  'MsgStorageAppendResp',
-  'MsgStorageApply',
-  'MsgStorageApplyResp',
-  'MsgForgetLeader',
-] as const;
 
 export function messageTypeName(type: MessageType): string {
   return messageTypeNames[type];

@@ -92,7 +92,7 @@ async function live(path: string): Promise<Shown> {
       if (asked === '/own.js') return output[0].code as string;
       if (asked === '/with_own.js') return "import own from '/own.js'; globalThis.ownScenarios = [own];";
       const file = await pageFile(asked);
-      return file !== null && asked.includes('/run_worker')
+      return file !== null && /\/run_worker.*\.js$/.test(asked)
         ? `import '/with_own.js';${file.toString()}`
         : file;
     },
@@ -113,7 +113,7 @@ export const pageFolder = fileURLToPath(new URL('dist/viz', packageRoot));
 
 /** Null for a path that is none of them. */
 export async function pageFile(path: string): Promise<Buffer | null> {
-  return /^\/(?:assets\/)?[\w-]+\.\w+$/.test(path)
+  return /^\/(?:assets\/)?[\w-]+\.\w+(?:\.map)?$/.test(path)
     ? readFile(join(pageFolder, path)).catch(() => null)
     : null;
 }

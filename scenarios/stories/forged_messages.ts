@@ -1,5 +1,5 @@
 import type { Scenario } from '../../sim/etcd/scenario.ts';
-import type { MessageTypeName } from '../../sim/faults/message_types.ts';
+import type { MessageTypeName } from '../../core/raft/message_names.ts';
 import type { Story } from '../../sim/faults/story.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';

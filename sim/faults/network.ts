@@ -39,7 +39,7 @@ import {
   type Target,
   withoutOne,
 } from './fault.ts';
-import { type MessageTypeName, messageTypeNames } from './message_types.ts';
+import { type MessageTypeName, messageTypeNames } from '../../core/raft/message_names.ts';
 
 /** The named types and nothing else; everything if none are named. */
 export function trafficOf(types: readonly MessageTypeName[] | undefined): TrafficSet {

@@ -2,7 +2,7 @@
  * A run in Chrome's trace event format, which Perfetto (ui.perfetto.dev) and chrome://tracing open: a process per lane; members' roles and
  * clients' operations as slices, messages as arrows, fsyncs as spans, faults and violations as marks across all.
  */
-import { messageTypeNames } from '../faults/message_types.ts';
+import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { argument, Kind, ownMessageTypes, roleNames, statusNames } from './kinds.ts';
 import type { RecordedEvents, RecordedRun } from './run_info.ts';
 

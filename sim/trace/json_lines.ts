@@ -3,7 +3,7 @@
  * (`readJsonLines`) it is the same run, to the digest. See docs/TRACE.md.
  */
 import { printable } from '../../core/base/bytes.ts';
-import { messageTypeNames } from '../faults/message_types.ts';
+import { messageTypeNames } from '../../core/raft/message_names.ts';
 import type { RunFile } from './codec.ts';
 import { argumentNames, Kind, kindSchemas, textArguments } from './kinds.ts';
 import { parsedJson } from '../../sim/trace/outside.ts';

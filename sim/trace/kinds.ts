@@ -131,7 +131,7 @@ export const logLevelNames = ['debug', 'info', 'warning', 'error'] as const;
 /** Arguments that are numbers of texts in the trace's table. */
 export const textArguments: ReadonlySet<string> = new Set(['text', 'file', 'toFile']);
 
-/** Arguments whose numbers stand for names. (`type` is one of raft's messages: sim/faults/message_types.ts.) */
+/** Arguments whose numbers stand for names. (`type` is one of raft's messages: core/raft/message_names.ts.) */
 export const argumentNames: Readonly<Record<string, readonly string[]>> = {
   role: roleNames,
   reason: dropReasons,

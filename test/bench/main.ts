@@ -10,6 +10,7 @@ import { benchMvcc } from './mvcc.ts';
 import { benchRaft } from './raft.ts';
 import { benchServer } from './server.ts';
 import { benchSim } from './sim.ts';
+import { benchSizes } from './sizes.ts';
 import { benchStorage } from './storage.ts';
 import { benchWal } from './wal.ts';
 import { benchWatch } from './watch.ts';
@@ -26,6 +27,7 @@ const rooms: Benches = {
   server: benchServer,
   watch: benchWatch,
   checkers: benchCheckers,
+  sizes: benchSizes,
 };
 
 /** Two parts of `checkers` can be asked for alone. */

@@ -4,6 +4,7 @@ import { catalogue } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../sim/etcd/run.ts';
 import type { Opened } from './browser.ts';
 import { describePage, type PageStage } from './page_stage.ts';
+import { testSeed } from '../seed.ts';
 
 const durationMs = 5000;
 
@@ -30,7 +31,7 @@ const runAndShow = (spec: object): string => `
 describePage('determinism: Chromium finds the digest that Node finds', (stage) => {
   let opened: Opened | undefined;
 
-  it.each(catalogue.map((scenario, i) => ({ ...scenario, seed: String(1 + (i % 5)) })))(
+  it.each(catalogue.map((scenario, i) => ({ ...scenario, seed: String(testSeed + (i % 5)) })))(
     '$name, seed $seed',
     async ({ seed, ...scenario }) => {
       const { page, errors } = (opened ??= await openWithSimulator(stage));

@@ -3,10 +3,20 @@ import { expect, it } from 'vitest';
 import { accessProblems } from './access.ts';
 import { axeViolations } from './axe.ts';
 import { describePage } from './page_stage.ts';
+import { ignoredTranslations } from '../viz/translated.ts';
 
 const still = { reducedMotion: 'reduce' } as const;
 const isCatalogue = (address: string): boolean => /messages|translator/.test(address);
 const languageOf = (page: Page): Promise<string> => page.evaluate('document.documentElement.lang');
+
+/** Expects that a part of the viewer is in Chinese, except for texts that have no translation. */
+async function expectChinese(page: Page, selector: string): Promise<void> {
+  const texts: string[] =
+    await page.evaluate(`[...document.querySelectorAll(':is(${selector}), :is(${selector}) *')]
+    .flatMap((element) => [...element.childNodes].map((node) => node.textContent))`);
+  expect(texts.join(''), selector).toMatch(/\p{Script=Han}/u);
+  expect(ignoredTranslations(texts), selector).toEqual([]);
+}
 
 describePage('the language of the page', (stage) => {
   it('is the browser’s; the switch changes it, keeps the run, and is remembered', async () => {
@@ -21,7 +31,7 @@ describePage('the language of the page', (stage) => {
       /^线性一致性: get\(\w+\) .* 就已返回/,
     );
     for (const part of ['.violation', '.why', '.buttons', '.legend', '.below'])
-      expect(await page.locator(part).innerText()).not.toMatch(/[a-z]{2,} [a-z]{2,} [a-z]{2,}/i);
+      await expectChinese(page, part);
     expect([...(await accessProblems(page)), ...(await axeViolations(page))]).toEqual([]);
     const runs = (): number => requests.filter((address) => address.includes('run_worker')).length;
     const before = runs();
@@ -37,26 +47,23 @@ describePage('the language of the page', (stage) => {
 
   it('is that of scenarios and known bugs, too, which are found by words of either language', async () => {
     const { page, errors } = await stage.browser.open(`${stage.home}?lang=zh#scenario=alchemy&seed=1`, still);
-    const english = /\b[a-z]{2,} [a-z]{2,} [a-z]{2,}\b/;
     await page.waitForSelector('.try li');
     expect(await page.locator('.error').innerText()).toContain('没有场景 "alchemy"');
-    expect(await page.locator('.try').innerText()).not.toMatch(english);
+    await expectChinese(page, '.try');
     for (const words of ['草率', 'careless upgrade']) {
       await page.locator('.find').fill(words);
       expect(await page.locator('.try a').count()).toBe(1);
     }
     await page.locator('a[href="#gallery"]').click();
     await page.waitForSelector('.exhibit');
-    expect(await page.locator('.gallery').innerText()).not.toMatch(english);
+    await expectChinese(page, '.gallery');
     for (const words of ['bookmark overtakes', '跑到了事件前面']) {
       await page.locator('.find').fill(words);
       expect(await page.locator('.exhibit').count()).toBe(1);
     }
     await page.locator('.exhibit-title a').click();
     await page.waitForSelector('.story');
-    expect((await page.locator('.story > :not(pre), .run-name p').allTextContents()).join('\n')).not.toMatch(
-      english,
-    );
+    await expectChinese(page, '.story > :not(pre), .run-name p');
     expect(errors).toEqual([]);
     await page.close();
   });
@@ -68,9 +75,7 @@ describePage('the language of the page', (stage) => {
     await page.getByRole('heading', { name: '领导人宕机' }).waitFor();
     await page.waitForSelector('.ring-machines [aria-label*="领导人"]');
     expect(await page.locator('.lesson-check').textContent()).toMatch(/^✓ 已在这次运行中验证/);
-    expect(
-      (await page.locator('.run').innerText()).match(/[a-z]{3,}/gi)?.filter((word) => word !== 'put'),
-    ).toEqual(['detcd', 'English']);
+    await expectChinese(page, '.run');
     expect([...(await axeViolations(page)), ...errors]).toEqual([]);
     await page.close();
   });

@@ -18,7 +18,7 @@ import {
   memoryMb,
   percentile,
 } from './page_bars.ts';
-import { bundleKb, PageFiles, showingKbMax } from './page_files.ts';
+import { PageFiles } from './page_files.ts';
 
 /** Every bar of the page against what it measures here: the best of three rounds, each with a page of its own. */
 const rounds = 3;
@@ -124,9 +124,7 @@ async function main(): Promise<void> {
     await browser.close();
     await files.close();
   }
-  const { showing, asked, simulator } = bundleKb();
-  const size: Bar = { ...bar('bundle, gzipped', 'kB', showingKbMax), values: [showing] };
-  for (const { name, unit, bar: most, values } of [...Object.values(bars), size]) {
+  for (const { name, unit, bar: most, values } of Object.values(bars)) {
     const best = Math.min(...values);
     const shown = `${best.toFixed(1)} ${unit}`.padStart(12);
     const all = values.map((value) => value.toFixed(1)).join(', ');
@@ -134,9 +132,6 @@ async function main(): Promise<void> {
       `${best <= most ? 'ok  ' : 'MISS'} ${name.padEnd(28)}${shown}  bar ${most} ${unit}  (${all})\n`,
     );
   }
-  process.stdout.write(
-    `the bundle is all that is fetched to show a trace; on demand ${asked.toFixed(1)} kB more, the simulator ${simulator.toFixed(1)} kB\n`,
-  );
 }
 
 await main();

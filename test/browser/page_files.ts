@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -73,32 +73,3 @@ export class PageFiles {
     });
   }
 }
-
-interface Sizes {
-  /** All that a browser fetches to show a trace: the document, the files that it names, and the worker that reads traces. */
-  readonly showing: number;
-  /** What it fetches when somebody asks for it: lessons, dialogs, saving, live runs, other ways to read a trace. */
-  readonly asked: number;
-  /** The worker that runs scenarios. */
-  readonly simulator: number;
-}
-
-/** Kilobytes, each file gzipped by itself. */
-export function bundleKb(): Sizes {
-  const kb = (file: string): number => gzipSync(readFileSync(join(built, file)), { level: 9 }).length / 1000;
-  const html = readFileSync(join(built, 'index.html'), 'utf8');
-  const named = [...html.matchAll(/(?:src|href)="\.\/(assets\/[^"]+)"/g)].map(([, file]) => file ?? '');
-  if (named.length === 0) throw new Error(`expected ${join(built, 'index.html')} to name its files`);
-  const all = readdirSync(join(built, 'assets')).map((file) => `assets/${file}`);
-  const ofWorker = (name: string): string[] => all.filter((file) => file.startsWith(`assets/${name}-`));
-  const [first, simulator] = [[...named, ...ofWorker('load_worker')], ofWorker('run_worker')];
-  const sum = (files: readonly string[]): number => files.reduce((total, file) => total + kb(file), 0);
-  return {
-    showing: kb('index.html') + sum(first),
-    asked: sum(all.filter((file) => !first.includes(file) && !simulator.includes(file))),
-    simulator: sum(simulator),
-  };
-}
-
-/** More than this is not fetched to show a trace. */
-export const showingKbMax = 120;

@@ -2,7 +2,7 @@ import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { beforeAll, expect, it } from 'vitest';
 import { encodeRunFile } from '../../sim/trace/codec.ts';
-import { type MessageTypeName, messageTypeNames } from '../../sim/faults/message_types.ts';
+import { type MessageTypeName, messageTypeNames } from '../../core/raft/message_names.ts';
 import { argument, Kind } from '../../sim/trace/kinds.ts';
 import { syntheticRun } from '../viz/synthetic_trace.ts';
 import { drawn } from './browser.ts';

@@ -57,9 +57,9 @@ function damaged(whole: Uint8Array, { how, where, from, byte }: Damage): Uint8Ar
 
 /** Whatever it says, it says it at once, and nothing of it moves a terminal's cursor; a refusal is one line. */
 function expectTame(work: () => Ran): Ran {
-  const startMs = performance.now();
+  const cpuBefore = process.cpuUsage();
   const ran = work();
-  expect(performance.now() - startMs).toBeLessThan(2000);
+  expect(process.cpuUsage(cpuBefore).user / 1000).toBeLessThan(2000);
   // oxlint-disable-next-line no-control-regex
   expect(ran.out + ran.err).not.toMatch(/[\0-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]/);
   if (ran.code === 2) expect(ran.err).toMatch(/^[^\n]+\n$/);

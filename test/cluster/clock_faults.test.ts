@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import { openRun } from '../../sim/etcd/run.ts';
-import { messageTypeNames } from '../../sim/faults/message_types.ts';
+import { messageTypeNames } from '../../core/raft/message_names.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { argument } from '../../sim/trace/kinds.ts';
 import { epochNs } from '../../sim/world/time.ts';

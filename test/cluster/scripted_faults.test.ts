@@ -6,7 +6,7 @@ import { mixedRegisters, registers } from '../../scenarios/workloads/registers.t
 import { watchReaders } from '../../scenarios/workloads/watch_readers.ts';
 import { openRun } from '../../sim/etcd/run.ts';
 import type { Workload } from '../../sim/etcd/scenario.ts';
-import { messageTypeNames } from '../../sim/faults/message_types.ts';
+import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { argument } from '../../sim/trace/kinds.ts';
 import { dropsFor, kindsOf, passed, rows, timeOf, troubled } from './one_trouble.ts';
 

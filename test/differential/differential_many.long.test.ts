@@ -4,8 +4,8 @@ import { hasEtcd } from '../etcd_process.ts';
 import { profiles } from './arbitraries/sequences.ts';
 import { MemberSide } from './member_side.ts';
 import { runDifferential } from './run.ts';
+import { testSeed as seed } from '../seed.ts';
 
-const seed = Number(process.env['DETCD_DIFFERENTIAL_SEED'] ?? 1);
 const callsMin = 20_000;
 /** Sequences of each profile; one holds half of `stepsMax` on average. */
 const amount = { seed, runs: 38, stepsMax: 200 };

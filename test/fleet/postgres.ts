@@ -1,10 +1,9 @@
 /** A Postgres of one's own, for a test or a benchmark. */
 import { execFileSync } from 'node:child_process';
-import { once } from 'node:events';
 import { chmodSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
+import { freePort } from '../free_port.ts';
 import { hasOracle } from '../oracle.ts';
 
 const debian = '/usr/lib/postgresql';
@@ -18,10 +17,7 @@ export const hasPostgres = hasOracle('Postgres', programs !== undefined, 'instal
 export const password = 'very-secret';
 
 export async function startPostgres() {
-  const probe = createServer().listen(0);
-  await once(probe, 'listening');
-  const { port } = probe.address() as AddressInfo;
-  await once(probe.close(), 'close');
+  const port = await freePort();
   const cwd = mkdtempSync(join(tmpdir(), 'detcd-postgres-'));
   chmodSync(cwd, 0o777);
   writeFileSync(join(cwd, 'password'), password);

@@ -2,9 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../sim/etcd/run.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
+import { testSeed } from '../seed.ts';
 
-/** What CI has time for; more where a goal is rare. */
-const seeds = { least: 8, most: 19 };
+/** Runs continue past `least` only while a goal is unreached. `most` is high so that any first seed will do. */
+const seeds = { least: 8, most: 300 };
 
 function shown({ scenario, seed, verdict }: RunInfo): string {
   const first =
@@ -17,7 +18,7 @@ describe(`at least ${seeds.least} seeds of every scenario`, () => {
     const infos: RunInfo[] = [];
     const missed = new Set(scenario.sometimes.map(({ goal }) => goal));
     while (infos.length < (missed.size > 0 ? seeds.most : seeds.least)) {
-      const { info } = runScenario({ scenario, seed: String(infos.length + 1) });
+      const { info } = runScenario({ scenario, seed: String(testSeed + infos.length) });
       for (const { goal, reached } of info.sometimes) if (reached) missed.delete(goal);
       infos.push(info);
     }

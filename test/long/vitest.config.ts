@@ -15,11 +15,6 @@ const files = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8
   .filter((path) => path.endsWith('.test.ts') && !path.endsWith('.oracle.test.ts'))
   .filter((path) => /^test\/long\/|\.long\./.test(path) || /from '(\.\.\/)+runs\.ts'/.test(read(path)));
 
-/** It waits for nothing and reads no clock, so it may take as long as it likes. */
-const onlyComputes = (path: string): boolean =>
-  /^test\/(?:long|base|raft|storage|store|server|client|world|cluster|bugs|checkers|systems)\//.test(path) &&
-  !/await |child_process|\/cli\/|timeMs|performance\.now|Date\.now|timeout:/.test(read(path));
-
 /** The catalogue takes longest by far: begun last, it would run alone. */
 class CatalogueFirst extends BaseSequencer {
   override async sort(all: TestSpecification[]): Promise<TestSpecification[]> {
@@ -28,19 +23,16 @@ class CatalogueFirst extends BaseSequencer {
   }
 }
 
-/** `.ci/run` has the `computing` part run beside its other steps, on what they leave of the processors, and then the `rest`. */
-const part = process.env['DETCD_PART'];
-
 /** Checks that take minutes: `npm run test:long`. */
 export default withCompiled({
   root,
   test: {
-    include: files.filter((path) => part === undefined || onlyComputes(path) === (part === 'computing')),
+    include: files,
     env: { DETCD_THOROUGH: '1' },
     setupFiles: ['test/seed.ts'],
-    testTimeout: part === 'computing' ? 3_600_000 : 1_200_000,
-    hookTimeout: part === 'computing' ? 3_600_000 : 60_000,
-    // A new worker for each file would compile the simulator anew, and one that gets little time would not start in time.
+    testTimeout: 1_200_000,
+    hookTimeout: 1_200_000,
+    // A new worker for each file would compile the simulator again.
     isolate: false,
     maxWorkers: '100%',
     sequence: { sequencer: CatalogueFirst },

@@ -29,9 +29,7 @@ import { hasEtcd, withEtcd } from '../etcd_process.ts';
 import { type ClusterMember, eventually, type Program, withCluster } from '../real/serve/cluster.ts';
 import { withDetcd } from '../real/serve/detcd_here.ts';
 import { runs } from '../runs.ts';
-
-/** Other requests than those of `npm run test:oracle`. */
-const givenSeed = process.env['DETCD_SEED'] ?? '';
+import { testSeed } from '../seed.ts';
 
 // --- what is asked
 
@@ -162,7 +160,7 @@ describe.skipIf(!hasEtcd)('any request', () => {
       await withEtcd({}, (etcd) =>
         withDetcd({}, async (detcd) => {
           const [ours, theirs] = [new GrpcSession(detcd.url), new GrpcSession(etcd.url)];
-          await compareAnswers(ours, theirs, new RandomStream(`${givenSeed}${seed}/answers`));
+          await compareAnswers(ours, theirs, new RandomStream(`${testSeed}/${seed}/answers`));
           for (const session of [ours, theirs]) session.close();
         }),
       );
@@ -333,7 +331,7 @@ describe.skipIf(!hasEtcd)('any request in a mixed cluster', () => {
     for (let seed = 1; seed <= runs(1, 5); seed++) {
       await withCluster(programs, {}, async ({ members }) => {
         const judge = new Judge(members);
-        await askAll(members, judge, new RandomStream(`${givenSeed}${seed}/mixed cluster`));
+        await askAll(members, judge, new RandomStream(`${testSeed}/${seed}/mixed cluster`));
         judge.close();
       });
     }

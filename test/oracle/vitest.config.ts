@@ -2,7 +2,7 @@ import { fileURLToPath } from 'node:url';
 import { withCompiled } from '../compiled.ts';
 import '../etcd_process.ts';
 
-/** Tests that a real etcd judges for more than a second; `.ci/run` runs them, `npm run test:oracle` by hand. */
+/** Tests that a real etcd judges for more than a second: `npm run test:oracle`. */
 export default withCompiled({
   root: fileURLToPath(new URL('../..', import.meta.url)),
   test: {

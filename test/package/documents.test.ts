@@ -7,10 +7,10 @@
  *     console      commands behind `$ `, and lines of their output: these must come, but for their numbers and what `...` leaves out
  *     text         is only read
  *
- * A command that shows no output gets fewer seeds and less time. npm scripts that `.ci/run` has as steps are left to it.
+ * A command that shows no output gets fewer seeds and less time. npm scripts that a test tier runs are left to it.
  *
  * In running text, an `npx detcd ...` is run after the document's blocks. Any other command there needs a line that is run and has its words, with
- * anything for placeholders and numbers: in a block, in `.ci/run` or in instances.ts, which also says what is not run, and why.
+ * anything for placeholders and numbers: in a block, in a test tier or in instances.ts, which also says what is not run, and why.
  */
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
@@ -39,6 +39,11 @@ const inDocs = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf
   (name) => `docs/${name}`,
 );
 const documents = [...inClone, ...inDocs.filter((path) => path.endsWith('.md'))];
+
+const tierCommands = [
+  ...(read('.ci/run').match(/(?<=^step .*)npm .*/gm) ?? []).map((line) => line.replace(' --silent', '')),
+  ...(read('tools/test_full.mjs').match(/npm run (?:test:|fuzz|bench)[^'`\n]*/g) ?? []),
+];
 
 function blocksOf(path: string): { readonly language: string; readonly text: string }[] {
   return [...read(path).matchAll(/^```(\w*)\n([^]*?)^```$/gm)].map(([, language = '', text = '']) => ({
@@ -127,7 +132,7 @@ async function take(command: Command, folder: string, jobs: Job[]): Promise<void
   if (command.until !== undefined) return begin(line, folder, command.until);
   if (
     script !== undefined &&
-    new RegExp(`^step .* npm (?:run --silent )?${script}\\b`, 'm').test(read('.ci/run'))
+    tierCommands.some((each) => new RegExp(`^npm (?:run )?${script}(?: |$)`).test(each))
   )
     return;
   if (line.startsWith('etcd ') && !hasEtcd) return;
@@ -258,7 +263,7 @@ it('every command in running text is run, or it is said why not', () => {
       commandsOf(language, text).map(({ line }) => line),
     ),
     ...mentions.filter(isWhole),
-    ...(read('.ci/run').match(/^step .*/gm) ?? []),
+    ...tierCommands,
   ];
   const left = mentions.filter((mention) => !lines.some((line) => patternOf(mention).test(line)));
   expect(new Set(left)).toEqual(new Set(Object.keys(notRunHere)));

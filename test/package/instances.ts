@@ -65,6 +65,7 @@ export const scripts = `
 npm run bench -- checkers  # until linearizability: .* ms
 npm run bench -- porcupine  # until Porcupine
 npm run bench -- elle  # until transactions: .* ms
+npm run bench -- sizes
 npm run bench:real  # until s a run
 npm run bench:page -- 1000  # until before the first round
 node tools/run.mjs test/real/serve/blocking.ts  # until 100,000 puts
@@ -78,6 +79,7 @@ export const waitingScript = 'npm run bench:fleet -- 2';
 export const notRunHere: Readonly<Record<string, string>> = {
   'npm run build && npm pack': 'installed.ts makes the tarball so',
   'DETCD_RUNS=100000 npm run test:long -- test/checkers -t definition': 'the long checks run them less often',
+  'npm run translations': 'the long suite runs the same file',
   'npm run site': 'site.test.ts runs it',
   'detcd serve --auto-tls': 'package.test.ts runs it',
   'npm run mutants -- --pack DIR': 'test/fleet/fleet.long.test.ts runs it',

@@ -32,6 +32,14 @@ describe('installed alone', () => {
     });
   });
 
+  it('has source maps that lead a stack trace to the TypeScript sources', async () => {
+    write(alone(), { 'throws.mjs': `import { run } from 'detcd'; run('no-such-scenario');` });
+    const { output } = await sh('node --enable-source-maps throws.mjs', alone());
+    expect(output).toMatch(/at run \(.*library\.ts:\d+/);
+    const script = /assets\/[\w-]+\.js/.exec(installed('dist/viz/index.html'))?.[0];
+    expect(JSON.parse(installed(`dist/viz/${script}.map`)).sourcesContent).not.toEqual([]);
+  });
+
   it('runs a program beside etcd', async () => {
     write(alone(), {
       'get.cjs': `fetch('http://etcd:2379/version').then((answer) => answer.text()).then(console.log);`,

@@ -63,7 +63,7 @@ describe('liveness', () => {
         for (const decision of history) world.decide(decision);
         expect(turnsToCommit(world)).toBeLessThanOrEqual(calmTurnsMax);
       }),
-      { numRuns: runs(25, 300), seed: 5468, endOnFailure: true },
+      { numRuns: runs(25, 300), endOnFailure: true },
     );
   });
 
@@ -87,7 +87,7 @@ describe('liveness', () => {
           expect(leader?.raw.term).toBe(term);
         }
       }),
-      { numRuns: runs(25, 300), seed: 8501, endOnFailure: true },
+      { numRuns: runs(25, 300), endOnFailure: true },
     );
   });
 

@@ -30,7 +30,7 @@ describe("the paper's five safety properties", () => {
         sums.joint += judge.jointChanges;
         sums.simple += judge.simpleChanges;
       }),
-      { numRuns: runs(60, 400), seed: 2014, endOnFailure: true },
+      { numRuns: runs(60, 400), endOnFailure: true },
     );
     // What never happened was not tested.
     expect(sums.elections).toBeGreaterThan(50);

@@ -25,7 +25,7 @@ describe('the prefix of a member’s proposals', () => {
         const prefixes = members.map((member, i) => proposalPrefix(member, [...(known[i] ?? [])]));
         expect(new Set(prefixes).size).toBe(members.length);
       }),
-      { numRuns: runs(200, 20_000), seed: 1 },
+      { numRuns: runs(200, 20_000) },
     );
   });
 

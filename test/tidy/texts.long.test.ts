@@ -1,10 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { afterAll, expect, it } from 'vitest';
 import { missingBugs, plantedBugs } from '../../scenarios/bugs/registry.ts';
 import { allStories, unlisted } from '../../scenarios/catalogue.ts';
+import { kindSchemas, roleNames } from '../../sim/trace/kinds.ts';
+import { groupNames, plainName } from '../viz/page_model.ts';
 import { root } from './sources.ts';
-import { textsOfSources } from './texts.ts';
+import { textsOfSources, translationGaps } from './texts.ts';
 
 const sectionsOf = (language: string): Record<string, Record<string, string>> =>
   JSON.parse(readFileSync(join(root, `viz/languages/${language}.json`), 'utf8')) as Record<
@@ -41,17 +43,29 @@ function textsOfStories(): string[] {
 
 const found = { ...textsOfSources(), stories: textsOfStories() };
 
-it.each(['page', 'lessons', 'simulator', 'stories'] as const)(
-  'viz/languages/zh.json has under "%s" every text of the sources, and no other',
-  (section) => {
-    const known = sectionsOf('zh')[section] ?? {};
-    const used = new Set(found[section]);
-    expect({
-      missing: found[section].filter((english) => (known[english] ?? '') === ''),
-      unused: Object.keys(known).filter((english) => !used.has(english)),
-    }).toEqual({ missing: [], unused: [] });
-  },
-);
+// The viewer falls back to English, so gaps in a translation are listed and never fail.
+afterAll(() => {
+  const chinese = sectionsOf('zh');
+  const gaps = (['page', 'lessons', 'simulator', 'stories'] as const).flatMap((section) =>
+    translationGaps(found[section], chinese[section] ?? {}).map((gap) => ({ section, ...gap })),
+  );
+  const names = [...roleNames, ...kindSchemas.map(({ name }) => name), ...groupNames].map(plainName);
+  const missingNames = names
+    .filter((name) => Object.values(chinese).every((texts) => !Object.hasOwn(texts, name)))
+    .map((english) => ({ section: 'pieces', kind: 'missing', english }));
+  const lines = [...gaps, ...missingNames].map(
+    ({ section, kind, english }) => `  ${kind} in "${section}": ${JSON.stringify(english)}\n`,
+  );
+  process.stdout.write(`viz/languages/zh.json: ${lines.length} missing or unused\n${lines.join('')}`);
+});
+
+it('finds missing, empty and unused translations', () => {
+  expect(translationGaps(['kept', 'new', 'empty'], { kept: '留', empty: '', old: '旧' })).toEqual([
+    { kind: 'missing', english: 'new' },
+    { kind: 'missing', english: 'empty' },
+    { kind: 'unused', english: 'old' },
+  ]);
+});
 
 it('English has plurals for texts that exist', () => {
   expect(found.page).toEqual(expect.arrayContaining(Object.keys(sectionsOf('en')['page'] ?? {})));

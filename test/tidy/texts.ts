@@ -1,4 +1,4 @@
-/** Every text that a catalogue must have, read from the sources. A text is known by its English, with {0}, {1} for what is put into it. */
+/** Every text that can be translated, read from the sources. A text is known by its English, with {0}, {1} for what is put into it. */
 import { parseSync } from 'vite';
 import { type Source, sources } from './sources.ts';
 
@@ -98,4 +98,17 @@ export function textsOfSources(): Record<'page' | 'lessons' | 'simulator' | 'unm
       ),
     ),
   };
+}
+
+/** Compares the English texts in the sources with one section of a translation. */
+export function translationGaps(
+  used: readonly string[],
+  translations: Readonly<Record<string, string>>,
+): { readonly kind: 'missing' | 'unused'; readonly english: string }[] {
+  const missing = [...new Set(used)].filter((english) => (translations[english] ?? '') === '');
+  const unused = Object.keys(translations).filter((english) => !used.includes(english));
+  return [
+    ...missing.map((english) => ({ kind: 'missing' as const, english })),
+    ...unused.map((english) => ({ kind: 'unused' as const, english })),
+  ];
 }

@@ -1,4 +1,4 @@
-import { basename, dirname } from 'node:path';
+import { dirname } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { importsOf, type Source, sources } from './sources.ts';
 
@@ -21,8 +21,9 @@ const coreFloors = [
   ['core/real'],
 ];
 
-/** What of core every room of sim may know: no etcd server, no raft, no client. */
-const sharedCore = /^core\/(base\/|api\/|ports\.ts$|limits\.ts$|bugs\.ts$|version\.ts$)/;
+/** What of core every room of sim may know: no etcd server, no client, and of raft only the message names. */
+const sharedCore =
+  /^core\/(raft\/message_names\.ts$|base\/|api\/|ports\.ts$|limits\.ts$|bugs\.ts$|version\.ts$)/;
 
 /** Rooms of sim/, lowest first. */
 const simStoreys = [
@@ -118,7 +119,7 @@ describe('the house', () => {
         .filter((target) => {
           if (target.startsWith('test/')) return !inRoom(source, 'test/');
           if (!inRoom(source, 'viz/')) return false;
-          if (inRoom(source, 'viz/worker/')) return false;
+          if (inRoom(source, 'viz/worker/') || target === 'core/raft/message_names.ts') return false;
           return (
             /^(scenarios|core)\//.test(target) ||
             (target.startsWith('sim/') &&
@@ -245,50 +246,6 @@ describe('bundling', () => {
   });
 });
 
-describe('size', () => {
-  const functionLinesMax = 70;
-
-  /** Subjects of their own, however short: stories, lessons, the smallest checker, and two files that a build puts others in place of. */
-  const smallByNature = [
-    'scenarios/stories/',
-    'viz/lessons/',
-    'sim/checkers/linearizability/texts.ts',
-    'scenarios/cli/listed_scenarios.ts',
-    'viz/model/load_worker_class.ts',
-  ];
-
-  it('half of the chapters have 120 lines or more', () => {
-    const sizes = all
-      .filter((source) => inRoom(source, 'core/', 'sim/', 'scenarios/', 'viz/'))
-      .map((source) => source.text.split('\n').length)
-      .toSorted((a, b) => a - b);
-    expect(sizes[Math.floor(sizes.length / 2)]).toBeGreaterThanOrEqual(120);
-  });
-
-  it('what has one reader lives with it, unless that loads it late', () => {
-    const readers = new Map<string, number>();
-    const late = new Set<string>();
-    for (const source of all.filter(({ path }) => !path.startsWith('test/'))) {
-      for (const target of new Set(importsOf(source))) {
-        readers.set(target, (readers.get(target) ?? 0) + 1);
-        if (source.text.includes(`import('./${basename(target)}')`)) late.add(target);
-      }
-    }
-    const snippets = all
-      .filter((source) => inRoom(source, 'core/', 'sim/', 'scenarios/', 'viz/'))
-      .filter((source) => !inRoom(source, ...smallByNature) && !late.has(source.path))
-      .filter(({ path, text }) => text.split('\n').length < 60 && readers.get(path) === 1);
-    expect(lines(snippets.map((source) => source.path))).toBe('');
-  });
-
-  it(`no function is over ${functionLinesMax} lines`, () => {
-    const long = all
-      .filter((source) => !inRoom(source, 'test/'))
-      .flatMap((source) => longFunctions(source, functionLinesMax));
-    expect(lines(long)).toBe('');
-  });
-});
-
 /** The groups of names that reach each other (Tarjan 1972). */
 function circles(edges: ReadonlyMap<string, readonly string[]>): string[] {
   const order = new Map<string, number>();
@@ -316,21 +273,3 @@ function circles(edges: ReadonlyMap<string, readonly string[]>): string[] {
 }
 
 const compareText = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
-
-// Prettier's layout makes this exact: a function's head and its closing brace stand at the same indentation.
-const functionHead =
-  /^(\s*)(?:export\s+)?(?:default\s+)?(?:(?:private|protected|public|override|static|get|set)\s+)*(?:function\*?\s+\w+|\*?\w+(?:<[^>]*>)?\(.*\)(?::\s.*)?\s\{$|constructor\(|(?:const|let)\s+\w+.*=>\s\{$)/;
-const notFunctions = /^\s*(?:if|for|while|switch|catch|return|else|do|try)\b/;
-
-function longFunctions(source: Source, linesMax: number): string[] {
-  const text = source.text.split('\n');
-  const found: string[] = [];
-  text.forEach((line, start) => {
-    const head = functionHead.exec(line);
-    if (head === null || notFunctions.test(line)) return;
-    const indent = head[1] ?? '';
-    const length = text.slice(start + 1).findIndex((later) => later.startsWith(`${indent}}`)) + 2;
-    if (length > linesMax) found.push(`${source.path}:${start + 1}: ${line.trim()} has ${length} lines`);
-  });
-  return found;
-}

@@ -41,7 +41,7 @@ describe('a trace of a stranger whose sums are right', () => {
           trace.begin(kind, lane, Math.max(-1, i - back - 1));
           for (const value of args.slice(0, arityOfKind[kind])) trace.argument(value);
         });
-        const startMs = performance.now();
+        const cpuBefore = process.cpuUsage();
         try {
           const { info, columns } = decodeColumns(
             encodeRunFile({ info: { ...headOf(), digest: trace.digestText }, trace }),
@@ -51,7 +51,7 @@ describe('a trace of a stranger whose sums are right', () => {
         } catch (error) {
           if (!(error instanceof TraceFormatError)) throw error;
         }
-        expect(performance.now() - startMs).toBeLessThan(1000);
+        expect(process.cpuUsage(cpuBefore).user / 1000).toBeLessThan(1000);
       }),
       { numRuns: 40 },
     );

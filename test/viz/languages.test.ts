@@ -1,8 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { decodeColumns } from '../../sim/trace/codec.ts';
-import { kindSchemas, roleNames } from '../../sim/trace/kinds.ts';
-import { groupNames } from '../../viz/model/messages.ts';
-import { keyOf, plainName, reasonOf, t, translated } from '../../viz/model/text.ts';
+import { reasonOf, t, translated } from '../../viz/model/text.ts';
 import { requestOf } from '../../viz/worker/requests.ts';
 import { parsedResults } from '../../viz/worker/swarm_report.ts';
 import { inChinese, sectionsOf } from './languages.ts';
@@ -16,21 +14,16 @@ describe('a catalogue', () => {
     const all = [chinese, sectionsOf('en')]
       .flatMap((sections) => Object.values(sections))
       .flatMap((texts) => Object.entries(texts));
-    expect(all.filter(([english, text]) => valuesIn(english).join() !== valuesIn(text).join())).toEqual([]);
-  });
-
-  it('has no two texts under one key', () => {
-    const { page = {}, lessons = {}, stories = {} } = chinese;
-    const all = Object.keys({ ...page, ...lessons, ...stories });
-    expect(new Set(all.map(keyOf)).size).toBe(all.length);
     expect(
-      Object.keys(page).filter((english) => english in lessons && lessons[english] !== page[english]),
+      all.filter(([english, text]) => text !== '' && valuesIn(english).join() !== valuesIn(text).join()),
     ).toEqual([]);
   });
 
-  it('has the names of roles, of kinds of events and of groups of messages', () => {
-    const names = [...roleNames, ...kindSchemas.map(({ name }) => name), ...groupNames].map(plainName);
-    expect(inChinese(() => names.filter((name) => translated(name) === name))).toEqual([]);
+  it('translates a text the same way in the viewer and in lessons', () => {
+    const { page = {}, lessons = {} } = chinese;
+    expect(
+      Object.keys(page).filter((english) => english in lessons && lessons[english] !== page[english]),
+    ).toEqual([]);
   });
 });
 
@@ -40,6 +33,11 @@ describe('a text', () => {
   it('has the plurals and numbers of its language', () => {
     expect(counts()).toEqual(['1 event', '1,234 events']);
     expect(inChinese(counts)).toEqual(['1 个事件', '1,234 个事件']);
+  });
+
+  it('falls back to English if it has no translation', () => {
+    const texts = inChinese(() => [t`${3} zebras crossed`, translated('A zebra crossed.')]);
+    expect(texts).toEqual(['3 zebras crossed', 'A zebra crossed.']);
   });
 
   it('of the simulator is read by its templates, and what is somebody’s own stays as it is', () => {

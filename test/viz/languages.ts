@@ -1,7 +1,7 @@
 /** The catalogues as the build makes them, for tests without a build. Who imports this hears English, with its plurals. */
 import { readFileSync } from 'node:fs';
 import MessageFormat from '@messageformat/core';
-import { keyOf, type Language, type Message, speak } from '../../viz/model/text.ts';
+import { type Language, type Message, speak } from '../../viz/model/text.ts';
 import { languageOf } from '../../viz/model/translator.ts';
 
 type Texts = Readonly<Record<string, string>>;
@@ -13,21 +13,21 @@ export function sectionsOf(language: string): Sections {
   ) as Sections;
 }
 
-function compiled(
-  language: string,
-  texts: Texts,
-  name = (english: string) => english,
-): Record<string, Message> {
+function compiled(language: string, texts: Texts): Record<string, Message> {
   const format = new MessageFormat(language);
   // When it is first used: most never are.
   const message = (text: string): Message => {
     let made: ((values: never) => string) | undefined;
     return text.includes('{') ? (values) => (made ??= format.compile(text))(values as never) : text;
   };
-  return Object.fromEntries(Object.entries(texts).map(([english, text]) => [name(english), message(text)]));
+  return Object.fromEntries(
+    Object.entries(texts)
+      .filter(([, text]) => text !== '')
+      .map(([english, text]) => [english, message(text)]),
+  );
 }
 
-const english: Language = { messages: compiled('en', sectionsOf('en').page ?? {}, keyOf) };
+const english: Language = { messages: compiled('en', sectionsOf('en').page ?? {}) };
 speak(english);
 
 let chinese: Language | undefined;
@@ -36,7 +36,7 @@ export function inChinese<Result>(work: () => Result): Result {
   if (chinese === undefined) {
     const { page, lessons, stories, simulator, pieces } = sectionsOf('zh');
     chinese = languageOf({
-      messages: compiled('zh', { ...page, ...lessons, ...stories }, keyOf),
+      messages: compiled('zh', { ...page, ...lessons, ...stories }),
       simulator: compiled('zh', { ...simulator, ...pieces }),
     });
   }

@@ -34,3 +34,5 @@ export * from '../../viz/model/flags.ts';
 export function modelOf({ info, trace }: RunFile): RunModel {
   return modelOfColumns(columnsOf(info, columnsOfTrace(trace)));
 }
+export { groupNames } from '../../viz/model/messages.ts';
+export { plainName } from '../../viz/model/text.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { messageTypeNames } from '../../sim/faults/message_types.ts';
+import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { trafficOf } from '../../sim/faults/network.ts';
 import {
   allTraffic,

@@ -2,7 +2,6 @@
  * Five lessons for somebody who has never heard of Raft: one thought and one picture a step, on a stage that shows only what has been told so far.
  *
  * A word of the trade stands between stars where it is explained, and is not used before. Whatever a step says of its run, it asserts.
- * A slow reader must come to "a majority" in five minutes (test/viz/lessons/five_minutes.test.ts): who adds a sentence takes one away.
  */
 import { copyAt, plainCall } from '../drawing/ring.ts';
 import { Role } from '../model/members.ts';

@@ -4,7 +4,7 @@
  * says so (`walk`), and a test takes every lesson through its runs.
  */
 import { durationText } from '../../sim/faults/fault.ts';
-import { type MessageTypeName, messageTypeNames } from '../../sim/faults/message_types.ts';
+import { type MessageTypeName, messageTypeNames } from '../../core/raft/message_names.ts';
 import { argument, Kind, type KindName, type RoleName, roleNames } from '../../sim/trace/kinds.ts';
 import type { Plain } from '../drawing/ring.ts';
 import { type MemberState, memberStateAt } from '../model/members.ts';

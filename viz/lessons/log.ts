@@ -1,5 +1,5 @@
 /** Lessons on the log: how an entry is committed, and two ways to lose one that seemed to be. */
-import { messageTypeNames } from '../../sim/faults/message_types.ts';
+import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t, translated } from '../model/text.ts';

@@ -1,5 +1,5 @@
 /** The menu of what can be done, and what it is done to: the lane or message that was pointed at, or the selected event's. */
-import { type MessageTypeName, messageTypeNames } from '../../sim/faults/message_types.ts';
+import { type MessageTypeName, messageTypeNames } from '../../core/raft/message_names.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import type { Frame } from '../drawing/frame.ts';

@@ -9,7 +9,7 @@ import {
   type InterventionAction,
   needsEtcd,
 } from '../../sim/faults/intervention.ts';
-import type { MessageTypeName } from '../../sim/faults/message_types.ts';
+import type { MessageTypeName } from '../../core/raft/message_names.ts';
 import type { Lane } from '../../sim/trace/run_info.ts';
 import { later, t, translated } from '../model/text.ts';
 

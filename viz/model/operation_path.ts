@@ -1,5 +1,5 @@
 /** An operation's way through the cluster, found along the causes of events: what was done for it, and by whom. */
-import { messageTypeNames } from '../../sim/faults/message_types.ts';
+import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import { memberStateAt } from './members.ts';
 import { isWrite, type Operation } from './operations.ts';

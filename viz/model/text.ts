@@ -14,7 +14,7 @@ import { momentText } from '../../sim/trace/moment_text.ts';
 export type Message = string | ((values: object) => string);
 
 export interface Language {
-  /** By `keyOf` their English. */
+  /** Keyed by the English text. A text without an entry is shown in English. */
   readonly messages: Readonly<Record<string, Message>>;
   /** For a sentence of the simulator; undefined for one that it does not know. */
   readonly fromEnglish?: (text: string) => string | undefined;
@@ -27,29 +27,21 @@ export function speak(language: Language): void {
   spoken = language;
 }
 
-/** A built catalogue has a hash in the place of each English text, which would be half of its size. */
-export function keyOf(english: string): string {
-  let hash = 0;
-  for (let at = 0; at < english.length; at++)
-    hash = Math.imul(hash ^ english.charCodeAt(at), 16_777_619) + at;
-  return (hash >>> 0).toString(36);
-}
-
 const keys = new WeakMap<TemplateStringsArray, string>();
 
 export function t(pieces: TemplateStringsArray, ...values: readonly (string | number | undefined)[]): string {
-  const key = keys.get(pieces) ?? keyOf(pieces.reduce((text, piece, at) => `${text}{${at - 1}}${piece}`));
+  const key = keys.get(pieces) ?? pieces.reduce((text, piece, at) => `${text}{${at - 1}}${piece}`);
   keys.set(pieces, key);
   const message = spoken.messages[key] ?? String.raw({ raw: pieces }, ...values);
   return typeof message === 'string' ? message : message(values);
 }
 
-/** Only a mark, by which the tests know that catalogues must have this text. */
+/** Marks a string for translation, so that `npm run translations` finds it. */
 export const later = <Text extends string>(english: Text): Text => english;
 
 /** What no catalogue knows stays as it is. */
 export function translated(english: string): string {
-  const message = spoken.fromEnglish?.(english) ?? spoken.messages[keyOf(english)];
+  const message = spoken.fromEnglish?.(english) ?? spoken.messages[english];
   return typeof message === 'string' ? message : english;
 }
 

@@ -8,7 +8,7 @@
  * Of several ways to read it, the one wins that leaves the fewest English words, and then the one with the fewest templates. What stands in
  * quotes or brackets is never cut: that is somebody's key or value. Nor is what a translation puts between “ and ”: a program's own error. A sentence that is only half understood stays English as a whole.
  */
-import { keyOf, type Language, type Message } from './text.ts';
+import type { Language, Message } from './text.ts';
 
 export interface Catalogue extends Language {
   /** By their English templates. */
@@ -44,31 +44,6 @@ const knownMax = 5000;
 /** Any number of templates costs less than one word that stays English. */
 const wordCost = 100;
 
-/** As the build leaves it (vite.config.ts): what needs no plural and no number is gzipped JSON, in base64. */
-export interface PackedCatalogue extends Catalogue {
-  readonly packed: string;
-}
-
-export async function unpack({ messages, simulator, packed }: PackedCatalogue): Promise<Language> {
-  const bytes = Uint8Array.from(atob(packed), (letter) => letter.charCodeAt(0));
-  const stream = new Blob([bytes]).stream().pipeThrough(new DecompressionStream('gzip'));
-  const plain = (await new Response(stream).json()) as Record<keyof Catalogue, Record<string, string>>;
-  const filled = (texts: Record<string, string>): Record<string, Message> =>
-    Object.fromEntries(
-      Object.entries(texts).map(([key, text]) => [
-        key,
-        text.includes('{') ? (values: object) => fill(text, values) : text,
-      ]),
-    );
-  return languageOf({
-    messages: { ...filled(plain.messages), ...messages },
-    simulator: { ...filled(plain.simulator), ...simulator },
-  });
-}
-
-const fill = (text: string, values: object): string =>
-  text.replaceAll(/\{(\w+)\}/g, (_, name: string) => String((values as Record<string, unknown>)[name]));
-
 export function languageOf({ messages, simulator }: Catalogue): Language {
   const templates = Object.entries(simulator)
     .map(([english, message]) => templateOf(english, message))
@@ -77,7 +52,7 @@ export function languageOf({ messages, simulator }: Catalogue): Language {
   const fromEnglish = (english: string): string | undefined => {
     if (known.has(english)) return known.get(english);
     // The page's own texts are not to be taken apart.
-    if (keyOf(english) in messages && !Object.hasOwn(simulator, english)) return undefined;
+    if (Object.hasOwn(messages, english) && !Object.hasOwn(simulator, english)) return undefined;
     if (known.size > knownMax) known.clear();
     const exact = Object.hasOwn(simulator, english) ? simulator[english] : undefined;
     if (typeof exact === 'string') return exact;

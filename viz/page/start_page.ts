@@ -43,8 +43,8 @@ const brokenRuns = [
   },
 ];
 
-/** What a beginner reads here. It counts towards the five minutes in which one must come to "a majority". */
-export const welcome = () => ({
+/** What a beginner reads here. */
+const welcome = () => ({
   headline: t`Watch machines agree. `,
   dare: t`Then break them.`,
   lead: t`Several computers can keep the same data, even if one fails. One program for that is called etcd. detcd simulates it, breaks it, and checks every answer.`,

@@ -14,7 +14,7 @@
  * Where none is found, the last fault stands before the events that the checker names. Whether a fault was needed only `detcd shrink` can tell.
  */
 import { durationText } from '../../sim/faults/fault.ts';
-import { messageTypeNames } from '../../sim/faults/message_types.ts';
+import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { argument, Kind, type KindName } from '../../sim/trace/kinds.ts';
 import { momentText } from '../../sim/trace/moment_text.ts';
 import type { Violation } from '../../sim/trace/run_info.ts';

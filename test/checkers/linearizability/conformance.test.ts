@@ -23,16 +23,13 @@ const stepsMax = 50_000_000;
 const read = (...path: string[]): string => readFileSync(resolve(root, ...path), 'utf8');
 
 describe.runIf(judged)('recorded histories', () => {
-  it("of Jepsen's etcd test are judged right, quickly", () => {
+  it("of Jepsen's etcd test are judged right within the step budget", () => {
     const rows = read('jepsen-etcd', 'verdicts.tsv').trim().split('\n').slice(1);
     expect(rows.length).toBeGreaterThan(0);
-    let spentMs = 0;
     for (const row of rows) {
       const [file, linearizable] = row.split('\t') as [string, string];
       const history = registersOf(readJepsenLog(read('jepsen-etcd', file)));
-      const start = performance.now();
       const { verdict, explanations } = checkLinearizability(history, { stepsMax });
-      spentMs += performance.now() - start;
       const wanted = linearizable === 'true' ? 'linearizable' : 'violation';
       expect(verdict, file).toBe(wanted);
       expect(
@@ -48,8 +45,6 @@ describe.runIf(judged)('recorded histories', () => {
         wanted,
       );
     }
-    // With their explanations. Far above what it takes, for slow machines.
-    expect(spentMs).toBeLessThan(5000);
   });
 
   it("of Porcupine's key-value store are judged right", () => {

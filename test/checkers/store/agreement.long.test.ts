@@ -70,7 +70,7 @@ describe('histories with a real order behind them', () => {
         expect(violation?.contradiction.length).toBeGreaterThan(0);
       },
     );
-    fc.assert(property, { numRuns: tries, seed: 1 });
+    fc.assert(property, { numRuns: tries });
     expect(planted).toBeGreaterThan(tries / 4);
   });
 });

@@ -50,7 +50,7 @@ describe('a union of intervals', () => {
         if (expected && open) contained++;
         else refused++;
       }),
-      { numRuns: 2000, seed: 1 },
+      { numRuns: 2000 },
     );
     expect(contained).toBeGreaterThan(200);
     expect(refused).toBeGreaterThan(200);
@@ -67,7 +67,7 @@ describe('a union of intervals', () => {
           for (const each of asked) expect(backwards.contains(each)).toBe(forwards.contains(each));
         },
       ),
-      { numRuns: 500, seed: 2 },
+      { numRuns: 500 },
     );
   });
 
@@ -134,7 +134,7 @@ describe("a user's access", () => {
           expect(access.write.contains(point)).toBe(allowed('READ'));
         }
       }),
-      { numRuns: 60, seed: 3 },
+      { numRuns: 60 },
     );
   });
 

@@ -233,7 +233,7 @@ describe('base64', () => {
         expect(decodeBase64(encodeBase64(here))).toBe(here);
         expect(decodeBase64Url(encodeBase64Url(here))).toBe(here);
       }),
-      { numRuns: 300, seed: 1 },
+      { numRuns: 300 },
     );
   });
 

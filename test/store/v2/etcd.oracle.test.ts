@@ -107,7 +107,7 @@ describe.runIf(hasEtcd)('a v2 store beside a real etcd', () => {
 
   it('answers random operations as etcd does, and counts them alike', async () => {
     const codes = new Map<string, number>();
-    for (const sampled of fc.sample(operation, { seed: 20_261_121, numRuns: 700 })) {
+    for (const sampled of fc.sample(operation, { numRuns: 700 })) {
       const asked = withIndex(sampled, store);
       const { path, form } = urlOf(asked);
       const theirs = await askV2(etcd, asked.method, path, form);
@@ -129,7 +129,7 @@ describe.runIf(hasEtcd)('a v2 store beside a real etcd', () => {
 
   it('finds the same events in the history', async () => {
     let found = 0;
-    for (const asked of fc.sample(watching, { seed: 20_261_121, numRuns: 150 })) {
+    for (const asked of fc.sample(watching, { numRuns: 150 })) {
       const { path, recursive, waitIndex } = asked;
       const ours = waitAt(store, asked);
       if (ours === null) continue;
@@ -157,7 +157,7 @@ describe.runIf(hasEtcd)('a v2 store beside a real etcd', () => {
         return { path, recursive, lines, watcher, ours: [] as string[] };
       }),
     );
-    for (const sampled of fc.sample(operation, { seed: 7, numRuns: 300 })) {
+    for (const sampled of fc.sample(operation, { numRuns: 300 })) {
       const asked = withIndex(sampled, store);
       const { path, form } = urlOf(asked);
       answerOf(store, asked, await askV2(etcd, asked.method, path, form));

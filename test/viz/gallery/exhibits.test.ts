@@ -6,6 +6,7 @@ import { translated } from '../../../viz/model/text.ts';
 import { exhibitAddress, families, familyOf, retold } from '../../../viz/page/gallery.ts';
 import { galleryForPage } from '../../../viz/worker/requests.ts';
 import { inChinese } from '../languages.ts';
+import { ignoredTranslations } from '../translated.ts';
 
 const { exhibits, totals } = galleryForPage();
 
@@ -26,7 +27,7 @@ describe('the gallery', () => {
     }
   });
 
-  it('is Chinese in every part of every story, and in what the hunt found', () => {
+  it('uses the Chinese translation of every field, and of the search results', () => {
     const texts = inChinese(() =>
       exhibits
         .map(retold)
@@ -41,9 +42,9 @@ describe('the gallery', () => {
           ...(script?.schedule ?? []),
         ]),
     );
-    expect(
-      [...texts, inChinese(() => translated(totals))].filter((text) => !/\p{Script=Han}/u.test(text)),
-    ).toEqual([]);
+    expect(ignoredTranslations(texts)).toEqual([]);
+    const hunted = inChinese(() => exhibits.map((exhibit) => retold(exhibit).chance).join());
+    for (const text of [hunted, inChinese(() => translated(totals))]) expect(text).toMatch(/\p{Script=Han}/u);
   });
 
   it('survives being sent by a worker', () => {

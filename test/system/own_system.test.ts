@@ -84,7 +84,7 @@ describe('a program of one’s own', () => {
       expect(violation?.sentence).toContain(`the program of n1 threw: ${name}`);
       // A Promise has no place of its own.
       expect(violation?.sentence).toMatch(
-        name === 'ProgramError' ? /onRequest returned a Promise/ : /\(own_system\.long\.test\.ts:\d+\)$/,
+        name === 'ProgramError' ? /onRequest returned a Promise/ : /\(own_system\.test\.ts:\d+\)$/,
       );
     }
   });
@@ -152,7 +152,7 @@ describe('clients of one’s own system', () => {
       },
     });
     expect(sentences(run(forgetful))[0]).toMatch(
-      /client\.ask\(\.{3}\) does nothing without yield\*.*own_system\.long\.test\.ts:\d+/,
+      /client\.ask\(\.{3}\) does nothing without yield\*.*own_system\.test\.ts:\d+/,
     );
   });
 

@@ -1,4 +1,4 @@
-/** Names of raft's message types by number (raftpb.MessageType): a test holds them equal to raft's. Whoever reads a trace needs these. */
+/** The names of raftpb.MessageType, indexed by number. Faults, traces and the viewer use them, too. */
 export const messageTypeNames = [
   'MsgHup',
   'MsgBeat',
@@ -26,4 +26,5 @@ export const messageTypeNames = [
   'MsgForgetLeader',
 ] as const;
 
+/** The name of a raft message type, such as `MsgApp`. */
 export type MessageTypeName = (typeof messageTypeNames)[number];

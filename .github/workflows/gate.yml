@@ -1,0 +1,24 @@
+name: gate
+on:
+  pull_request:
+  push:
+    branches: [main]
+permissions:
+  contents: read
+concurrency:
+  group: gate-${{ github.ref }}
+  cancel-in-progress: true
+jobs:
+  gate:
+    timeout-minutes: 40
+    runs-on: ubuntu-latest
+    container:
+      image: node:20-bookworm # Debian 12 packages etcd 3.4 and Chromium
+      options: --init --shm-size=2g
+    steps:
+      - uses: actions/checkout@v4
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: ./.github/actions/conformance
+        with:
+          url: ${{ vars.DETCD_CONFORMANCE_URL }}
+      - run: bash .ci/run

@@ -1,0 +1,38 @@
+name: nightly
+on:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
+    inputs:
+      seed:
+        description: The seed of an earlier run (empty for a fresh one)
+permissions:
+  contents: read
+jobs:
+  full:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [unit, node24, lint, oracle, browser, examples, package, fuzz, long, bench]
+    timeout-minutes: 120
+    runs-on: ubuntu-latest
+    container:
+      image: node:20-bookworm # Debian 12 packages etcd 3.4 and Chromium
+      options: --init --shm-size=2g
+    steps:
+      - uses: actions/checkout@v4
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: ./.github/actions/conformance
+        with:
+          url: ${{ vars.DETCD_CONFORMANCE_URL }}
+      - run: bash .ci/install-oracles
+      - run: npm run test:full ${{ matrix.part }}
+        env:
+          DETCD_REQUIRE_ORACLES: 1
+          DETCD_TEST_SEED: ${{ inputs.seed }}
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: runs-${{ matrix.part }}
+          path: runs
+          if-no-files-found: ignore

@@ -1,0 +1,17 @@
+import { readFileSync } from 'node:fs';
+
+const file = new URL('../../viz/languages/zh.json', import.meta.url);
+const sections = JSON.parse(readFileSync(file, 'utf8')) as Record<string, Record<string, string>>;
+const translatable = new Set(
+  Object.values(sections).flatMap((texts) =>
+    Object.keys(texts).filter((english) => /\p{Script=Han}/u.test(texts[english] ?? '')),
+  ),
+);
+
+/**
+ * Returns the texts that are in English although zh.json translates them: the viewer forgot to look them up.
+ * A text without a translation may stay in English.
+ */
+export function ignoredTranslations(shown: readonly string[]): string[] {
+  return shown.map((text) => text.trim()).filter((text) => text.includes(' ') && translatable.has(text));
+}

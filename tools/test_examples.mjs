@@ -1,0 +1,10 @@
+// `npm run test:examples [-- OPTIONS]`: builds detcd, installs the examples' dependencies and runs their tests.
+import { join } from 'node:path';
+import { install, root, run } from './setup.mjs';
+
+await import('./build.mjs');
+const cwd = join(root, 'examples');
+install(cwd);
+run(process.execPath, [join(cwd, 'node_modules/vitest/vitest.mjs'), 'run', ...process.argv.slice(2)], {
+  cwd,
+});
