@@ -46,7 +46,7 @@ export const storedNameBytesMax = 32_768;
 export const txnRangesMax = 3 * txnOperationsMax;
 /** Operations of a txn and all txns in it. A megabyte has room for 60,000 puts, which hold up every member for most of a second. */
 export const txnOperationsWithNestedMax = 10_000;
-/** Pairs of one answer, as they weigh here: it is in memory several times before it has left, and nothing else is done meanwhile. */
+/** Key-value pairs in one response. They are read in one step and stay in memory until they are sent. */
 export const answerBytesMax = 512 * 1024 * 1024;
 /** A request waits this long for its result: 5 s for queue and disk plus two election timeouts (etcd: ReqTimeout). */
 export const requestTimeoutMs = 5000 + 2 * electionTicks * heartbeatIntervalMs;
@@ -204,11 +204,12 @@ export const bodiesBytesMax = 256 * 1024 * 1024;
 /** Answers that a client has asked for and does not read: of one connection, and of all from which on only small ones wait. */
 export const unreadBytesMax = 128 * 1024 * 1024;
 export const allUnreadBytesMax = 512 * 1024 * 1024;
-/**
- * Longer lists are read in one turn and written in the next, so that heartbeats leave between: a million small pairs take most of a second each
- * time, and a leader that says nothing for one loses its office.
- */
-export const pairsPerTurn = 10_000;
+/** Responses up to this size are encoded at once. Larger ones wait their turn (real/host/responses.ts). */
+export const smallResponseBytes = 4096;
+/** The unit in which a large response is encoded. */
+export const responseChunkBytes = 32 * 1024;
+/** Bytes of large responses encoded per event loop turn, over all clients: 1 to 20 ms of CPU time. */
+export const responseBytesPerTurn = 512 * 1024;
 /** Renewals of leases that wait in one stream before it is read on. */
 export const keepAlivesWaitingMax = 100;
 /** Deeper JSON is refused before it exhausts the stack. */

@@ -7,7 +7,7 @@ RUN npm run build && npm pack
 FROM node:24-slim
 WORKDIR /fleet
 COPY --from=build /source/detcd-*.tgz detcd.tgz
-RUN npm install --ignore-scripts ./detcd.tgz pg@8 pg-boss@10 tar@7 rolldown@1
+RUN npm install --ignore-scripts ./detcd.tgz
 USER 1000
 ENTRYPOINT ["node", "node_modules/detcd/bin/detcd.mjs", "fleet"]
 CMD ["work"]

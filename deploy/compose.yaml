@@ -10,6 +10,7 @@ x-fleet: &fleet
     DETCD_DB: postgres://fleet@postgres/fleet
     PGPASSWORD: ${PGPASSWORD:?choose a password}
     DETCD_WEBHOOK: ${DETCD_WEBHOOK:-}
+    DETCD_ALLOW_HOST: ${DETCD_ALLOW_HOST:-}
 
 services:
   postgres:

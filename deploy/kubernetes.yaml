@@ -41,7 +41,8 @@ spec:
       containers:
         - name: dashboard
           image: detcd-fleet
-          args: [report, '--listen=0.0.0.0:8080']
+          # Add every other name that clients use, such as the host of an Ingress.
+          args: [report, '--listen=0.0.0.0:8080', --allow-host=detcd-dashboard]
           envFrom: [{ secretRef: { name: detcd-fleet } }]
           readinessProbe: { httpGet: { path: /index.html, port: 8080 } }
           resources: { requests: { cpu: 50m, memory: 200Mi } }

@@ -1,6 +1,7 @@
 import type { Scenario } from '../sim/etcd/scenario.ts';
 import { plantedBugs } from './bugs/registry.ts';
 import { emptyCluster, lessonScenarios } from './lessons/lessons.ts';
+import { recordedScenarios } from './lessons/recorded.ts';
 import { catalogue } from './stories/index.ts';
 import { comparingLessons } from './systems/failover.ts';
 import { systemStories } from './systems/index.ts';
@@ -17,6 +18,7 @@ export const allStories: readonly Scenario[] = [...catalogue, ...asAny(systemSto
 export const unlisted: readonly Scenario[] = [
   ...lessonScenarios,
   ...asAny(comparingLessons),
+  ...recordedScenarios(allStories),
   emptyCluster,
   ...plantedBugs.flatMap(({ script }) => (script === null ? [] : [script.scenario])),
 ];

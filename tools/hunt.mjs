@@ -17,3 +17,8 @@ run(bin('vitest'), ['run', 'test/bugs/document.test.ts'], {
   shell,
   env: { ...process.env, DETCD_UPDATE: '1' },
 });
+// Store the fault schedules of the new findings, which this test replays.
+run(bin('vitest'), ['run', '--config', 'test/long/vitest.config.ts', 'test/bugs/found.long.test.ts'], {
+  shell,
+  env: { ...process.env, DETCD_UPDATE: '1' },
+});

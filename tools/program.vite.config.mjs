@@ -1,6 +1,7 @@
 // The command line, its threads and what users' scenarios import, in a few files instead of a thousand: they load in a third of the
 // time, and run faster, because V8 takes what is constant in a file for a constant, and what is imported not.
 // With `--mode bench`: the benchmark in the same form.
+import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vite';
 
@@ -47,6 +48,13 @@ const bundled = [
   'bcryptjs',
   'seedrandom',
   'sorted-btree',
+  // gRPC reflection. protobufjs has an install script, so these cannot be dependencies.
+  '@grpc/proto-loader',
+  '@grpc/reflection',
+  'protobufjs',
+  /^@protobufjs\//,
+  'lodash.camelcase',
+  'long',
 ];
 
 /** They require Node's modules. The part that lets them is shared with what browsers load (`detcd/checkers`), so it must not import one. */
@@ -64,10 +72,19 @@ const requireOnlyInNode = {
       : null,
 };
 
+/** Copies the protocol definition that core/real/faces/reflection.ts loads at run time. */
+const reflectionProto = {
+  name: 'reflection-proto',
+  generateBundle() {
+    const file = at('node_modules/@grpc/reflection/build/proto/grpc/reflection/v1/reflection.proto');
+    this.emitFile({ type: 'asset', fileName: 'reflection.proto', source: readFileSync(file) });
+  },
+};
+
 export default defineConfig(({ mode }) => ({
   root,
   publicDir: false,
-  plugins: [listedScenarios, requireOnlyInNode],
+  plugins: [listedScenarios, requireOnlyInNode, reflectionProto],
   ssr: { noExternal: bundled },
   build: {
     ssr: true,

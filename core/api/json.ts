@@ -7,7 +7,6 @@ import { decodeBase64Loosely, encodeBase64 } from '../base/base64.ts';
 import { type ByteString, fromText, toText } from '../base/bytes.ts';
 import { jsonDepthMax, jsonValuesMax } from '../limits.ts';
 import { type ErrorResponse, type GrpcCode, grpcCodes } from './errors.ts';
-import type { SnapshotResponse } from './maintenance.ts';
 import {
   type ClientRequest,
   type RequestKind,
@@ -18,7 +17,7 @@ import {
   watchRpc,
 } from './rpcs.ts';
 import type { AnySchema, MessageSchema, NamedField, RawMessage, ValueType } from './schema.ts';
-import type { WatchRequest, WatchResponse } from './watch.ts';
+import type { WatchRequest } from './watch.ts';
 import { bodyOf, requestOf, responseOf, rpcOf, zeroMessage } from './wire.ts';
 
 const kindByPath: ReadonlyMap<string, RequestKind> = new Map(
@@ -54,14 +53,6 @@ export function responseToJson(response: SuccessResponse): string {
 /** Throws JsonError. */
 export function watchRequestFromJson(text: string): WatchRequest {
   return messageFromJson(watchRpc.request, text);
-}
-
-export function watchResponseToJson(response: WatchResponse): string {
-  return messageToJson(watchRpc.response, response);
-}
-
-export function snapshotResponseToJson(response: SnapshotResponse): string {
-  return messageToJson(snapshotRpc.response, response);
 }
 
 /** One answer of a stream. */
@@ -113,7 +104,7 @@ export function messageToJson<T>(schema: MessageSchema<T>, value: T): string {
 }
 
 /** Members of a oneof and nested messages are printed even when they are zero. */
-function isLeftOut(spec: NamedField, value: unknown): boolean {
+export function isLeftOut(spec: NamedField, value: unknown): boolean {
   if (spec.repeated) return (value as readonly unknown[]).length === 0;
   return spec.presence !== 'oneof' && isZero(spec.type, value);
 }
@@ -123,7 +114,8 @@ function isZero(type: ValueType, value: unknown): boolean {
   return value === 0 || value === 0n || value === '' || value === false;
 }
 
-function fieldToJson(spec: NamedField, value: unknown): string {
+/** The JSON value of one field, without its name. */
+export function fieldToJson(spec: NamedField, value: unknown): string {
   if (!spec.repeated) return valueToJson(spec.type, value);
   return `[${(value as readonly unknown[]).map((element) => valueToJson(spec.type, element)).join(',')}]`;
 }

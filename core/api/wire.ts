@@ -198,6 +198,11 @@ export class WireCodec<T> {
     }
   }
 
+  /** Writes only the field with this number. */
+  writeField(writer: ProtobufWriter, number: number, value: unknown): void {
+    this.byNumber.get(number)?.value.write(writer, value);
+  }
+
   /** Throws ProtobufError on bytes that are no such message. */
   decode(reader: ProtobufReader): T {
     let draft = this.begin(reader, null, null);

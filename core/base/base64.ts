@@ -4,7 +4,8 @@ import { type ByteString, fromBytes } from './bytes.ts';
 const common = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789';
 
 interface Alphabet {
-  readonly letters: string;
+  /** Character codes, by value. */
+  readonly letters: Uint8Array;
   /** By character code; 64: no letter of it. */
   readonly values: Uint8Array;
 }
@@ -12,7 +13,7 @@ interface Alphabet {
 function alphabet(letters: string): Alphabet {
   const values = new Uint8Array(128).fill(64);
   for (let value = 0; value < letters.length; value++) values[letters.charCodeAt(value)] = value;
-  return { letters, values };
+  return { letters: Uint8Array.from(letters, (letter) => letter.charCodeAt(0)), values };
 }
 
 const standard = alphabet(`${common}+/`);
@@ -51,19 +52,27 @@ function withoutPadding(text: string): string {
   return text.slice(0, text.length - padding);
 }
 
+/** Output is collected in blocks: appending single characters to a string is many times slower. */
+const block = new Uint8Array(16 * 1024);
+
 function encode(bytes: ByteString, { letters }: Alphabet): string {
   let out = '';
+  let size = 0;
   for (let at = 0; at < bytes.length; at += 3) {
     const left = bytes.length - at;
     const group =
       (bytes.charCodeAt(at) << 16) |
       ((left > 1 ? bytes.charCodeAt(at + 1) : 0) << 8) |
       (left > 2 ? bytes.charCodeAt(at + 2) : 0);
-    out += letters.charAt(group >> 18) + letters.charAt((group >> 12) & 63);
-    if (left > 1) out += letters.charAt((group >> 6) & 63);
-    if (left > 2) out += letters.charAt(group & 63);
+    block[size++] = letters[group >> 18] as number;
+    block[size++] = letters[(group >> 12) & 63] as number;
+    if (left > 1) block[size++] = letters[(group >> 6) & 63] as number;
+    if (left > 2) block[size++] = letters[group & 63] as number;
+    if (size < block.length) continue;
+    out += fromBytes(block);
+    size = 0;
   }
-  return out;
+  return out + fromBytes(block, 0, size);
 }
 
 function decode(text: string, { values }: Alphabet, dropsRest = false): ByteString | null {

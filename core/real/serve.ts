@@ -187,7 +187,7 @@ async function clientFace(
   const { host, metrics, credentials, monitor, tls } = parts;
   const methods = [...memberMethods(host, credentials, monitor), ...lockMethods(host, credentials)];
   methods.push(...(await informationMethods(methods, host.log)));
-  const grpc = new GrpcServer(methods, metrics.calls.of, config.streamsMax);
+  const grpc = new GrpcServer(methods, metrics.calls.of, config.streamsMax, host.scheduler);
   const http = new HttpFace({
     host,
     origins: new Origins(config.cors, config.hostWhitelist),

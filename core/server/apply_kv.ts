@@ -363,6 +363,8 @@ function checkTxnRange(view: ReadView, range: RangeRequest): ErrorResponse | nul
  */
 function runTxn(txn: WriteTxn, plan: TxnPlan, isAwaited: boolean): TxnResponse | null {
   let bytesLeft = isAwaited ? answerBytesMax : -1;
+  /** Expensive ranges since the last write, by request. Repeating one costs neither a scan nor a copy. */
+  let reusable: Map<string, { readonly response: ResponseOp; readonly bytes: number }> | undefined;
   const outermost: ResponseOp[] = [];
   /** Of the txns that have begun, the innermost last. */
   const open = [outermost];
@@ -375,9 +377,14 @@ function runTxn(txn: WriteTxn, plan: TxnPlan, isAwaited: boolean): TxnResponse |
       open.push(responses);
     } else if (step.kind === 'end') open.pop();
     else {
-      const response = runStep(txn, step, bytesLeft >= 0);
+      if (step.kind !== 'range') reusable = undefined;
+      const known = reusable?.get(JSON.stringify(step));
+      const response = known?.response ?? runStep(txn, step, bytesLeft >= 0);
       if (response === null) continue;
-      bytesLeft -= pairsBytes(pairsIn(response));
+      const bytes = known?.bytes ?? pairsBytes(pairsIn(response));
+      if (response.kind === 'range' && bytes + response.range.count * pairOverheadBytes > reusedBytesMin)
+        (reusable ??= new Map()).set(JSON.stringify(step), { response, bytes });
+      bytesLeft -= bytes;
       answer(response);
     }
   }
@@ -385,6 +392,9 @@ function runTxn(txn: WriteTxn, plan: TxnPlan, isAwaited: boolean): TxnResponse |
   assert(whole?.kind === 'txn', 'a plan is one txn');
   return isAwaited && bytesLeft < 0 ? null : whole.txn;
 }
+
+/** A range that scans or returns less than this is not worth remembering. */
+const reusedBytesMin = 64 * 1024;
 
 type WorkStep = Exclude<TxnStep, { readonly kind: 'begin' | 'end' }>;
 

@@ -5,10 +5,12 @@ import type { AddressInfo } from 'node:net';
 import { availableParallelism, hostname } from 'node:os';
 import { join, relative, resolve } from 'node:path';
 import { packageOf } from '../../sim/programs/files.ts';
+import { parseHost } from './allowed_hosts.ts';
 import {
   type Command,
   flagInteger,
   flagText,
+  flagTexts,
   onePositional,
   type Parsed,
   parseFlags,
@@ -26,6 +28,7 @@ import {
   statusLines,
   writeReport,
 } from './fleet_report.ts';
+import { formatUpload } from './fleet_upload.ts';
 import { FleetWorker } from './fleet_worker.ts';
 import { plural } from './format.ts';
 import { exitCodes, hintFor, UsageError } from './mistakes.ts';
@@ -43,15 +46,16 @@ interface Session {
 
 const sizeFlags = ['members', 'clients', 'duration', 'bug'];
 const switches = new Set(['forever', 'until-done']);
+const repeatable = new Set(['include', 'allow-host']);
 
 const subcommands = new Map<
   string,
   readonly [run: (session: Session) => Promise<number | void>, ...flags: string[]]
 >([
-  ['submit', [submitCampaign, 'seeds', 'forever', 'from', 'build', 'batch', ...sizeFlags]],
-  ['work', [work, 'jobs', 'until-done', 'name', 'webhook', 'shrink', 'listen']],
+  ['submit', [submitCampaign, 'seeds', 'forever', 'from', 'build', 'include', 'batch', ...sizeFlags]],
+  ['work', [work, 'jobs', 'until-done', 'name', 'webhook', 'shrink', 'listen', 'allow-host']],
   ['status', [showStatus]],
-  ['report', [showReport, 'out', 'listen']],
+  ['report', [showReport, 'out', 'listen', 'allow-host']],
   ['stop', [stopCampaign]],
   ['close', [closeFailure]],
 ]);
@@ -71,6 +75,7 @@ submit
   --seeds N         runs, all scenarios together, as in \`detcd swarm\`; --from S is the first seed
   --forever         seeds that nobody has tried, until the same is asked of a newer build
   --build REF       a folder, a tarball, a commit, or NAME@VERSION (default: the package of the files, else this detcd)
+  --include FILE    upload a file that is excluded by default, such as .env.test (relative to the package; repeatable)
   --batch T         real time of a job (default 1m)
   --members N, --clients N, --duration T, --bug ID   as in \`detcd run\`
 work
@@ -81,6 +86,7 @@ work
   --shrink T        real time for shrinking a failure (default 1m)
 work, report
   --listen [HOST:]PORT   serve the dashboard, read only
+  --allow-host NAME,...  host names of the dashboard besides localhost (default: DETCD_ALLOW_HOST)
 report
   --out DIR         write the dashboard, for any static host
 
@@ -94,7 +100,7 @@ exit codes: 0 done; 1 from report: a failure is open; 2 a mistake on the command
       );
     const options = ['db', 'fleet', ...flags].map((flag) => [
       flag,
-      { type: switches.has(flag) ? 'boolean' : 'string' },
+      { type: switches.has(flag) ? 'boolean' : 'string', multiple: repeatable.has(flag) },
     ]);
     const parsed = parseFlags(`fleet ${name}`, args, Object.fromEntries(options));
     // It may be the database, with its password.
@@ -151,7 +157,8 @@ async function submitCampaign(session: Session): Promise<void> {
   const named = parsed.positionals.map((word) =>
     namesFile(word) ? `./${relative(home, word).replaceAll('\\', '/')}` : word,
   );
-  const packed = await workshop.pack(flagText(parsed, 'build') ?? home);
+  const packed = await workshop.pack(flagText(parsed, 'build') ?? home, flagTexts(parsed, 'include'));
+  if (parsed.values['json'] !== true) print(formatUpload(packed));
   const unpacked = await workshop.unpack(packed);
   const all = await unpacked.scenariosFor([...named, ...flags]).catch((error: Error) => {
     throw new UsageError(`in the build ${packed.name}: ${error.message}`);
@@ -170,17 +177,34 @@ async function submitCampaign(session: Session): Promise<void> {
     mutants,
   });
   if (parsed.values['json'] === true)
-    return printJson({ campaign, build: packed.name, sha256: packed.sha256 });
+    return printJson({
+      campaign,
+      build: packed.name,
+      sha256: packed.sha256,
+      files: packed.files,
+      excluded: packed.excluded,
+    });
   print(
     `campaign ${campaign}: ${seeds === null ? 'all seeds' : plural(seeds, 'seed')} of ${plural(scenarios.length, 'scenario')} on ${packed.name}. \`detcd fleet work\` runs them.`,
   );
+}
+
+function parseAllowedHosts(parsed: Parsed): string[] {
+  const given = flagTexts(parsed, 'allow-host').join(',');
+  const names = (given || process.env['DETCD_ALLOW_HOST'])?.match(/[^,\s]+/g) ?? [];
+  const invalid = names.find((name) => parseHost(name) === null);
+  if (invalid !== undefined)
+    throw new UsageError(
+      `${given === '' ? 'DETCD_ALLOW_HOST' : '--allow-host'}: expected a host name such as fleet.example.com, got "${invalid}".`,
+    );
+  return names;
 }
 
 /** False if nobody asked for it. */
 async function listen(db: Database, session: Session): Promise<boolean> {
   const asked = flagText(session.parsed, 'listen');
   if (asked === undefined) return false;
-  const server = await serveReport(db, asked);
+  const server = await serveReport(db, asked, parseAllowedHosts(session.parsed));
   session.interruption().addEventListener('abort', () => server.close().closeAllConnections());
   const { address, port } = server.address() as AddressInfo;
   print(`dashboard: http://${address}:${port}/`);

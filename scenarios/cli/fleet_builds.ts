@@ -11,10 +11,11 @@ import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { extract } from 'tar';
 import { packageRoot } from '../../core/real/config/package_root.ts';
 import type { SwarmResult } from '../../sim/search/swarm.ts';
 import { catalogue } from '../catalogue.ts';
-import { optional } from './fleet_database.ts';
+import { filterTarball, type Upload } from './fleet_upload.ts';
 import { failureReason, UsageError } from './mistakes.ts';
 import { readResults, resultsFiles } from './swarm_results.ts';
 
@@ -78,14 +79,18 @@ export class Workshop {
     return mkdtemp(join(this.folder, 'work-'));
   }
 
-  /** `ref`: a tarball, a folder, a commit of the repository here, or `NAME@VERSION` of a registry. */
-  async pack(ref: string): Promise<Omit<Build, 'package'>> {
+  /**
+   * `ref`: a tarball, a folder, a commit of the repository here, or `NAME@VERSION` of a registry.
+   * Secrets and run output are removed, except for the files in `include`.
+   */
+  async pack(ref: string, include: readonly string[] = []): Promise<Omit<Build, 'package'> & Upload> {
     const commitOf = (name: string, cwd: string) =>
       run('git', ['log', '-1', '--format=%h %s', '--end-of-options', name, '--'], { cwd }).then(
         (out) => out.trim(),
         () => null,
       );
     let [file, name] = [ref, basename(resolve(ref))];
+    let directory: string | null = null;
     if (!(ref.endsWith('.tgz') && existsSync(ref))) {
       const [cwd, isHere] = [await this.newFolder(), existsSync(ref)];
       const commit = isHere ? await commitOf('HEAD', ref) : await commitOf(ref, '.');
@@ -94,19 +99,23 @@ export class Workshop {
           `--build: expected a tarball, a folder, a commit or NAME@VERSION, and found no "${ref}".`,
         );
       const source = isHere ? resolve(ref) : commit === null ? ref : await this.checkOut(ref);
+      if (isHere || commit !== null) directory = source;
       await run('npm', ['pack', '--loglevel=error', source], { cwd });
       file = join(cwd, (await readdir(cwd))[0] ?? '');
       name = commit === null || source.includes('node_modules') ? basename(file, '.tgz') : commit;
     }
-    const tarball = await readFile(file).catch((error: unknown) => {
-      throw new UsageError(`--build ${ref}: ${failureReason(error)}`);
+    const options = { scratch: await this.newFolder(), source: directory, include };
+    const upload = await filterTarball(file, options).catch((error: unknown) => {
+      throw error instanceof UsageError
+        ? error
+        : new UsageError(`--build ${ref}: can't read it as an npm package: ${failureReason(error)}`);
     });
-    const sha256 = hash('sha256', tarball);
-    return { name: `${name.slice(0, 60)} (${sha256.slice(0, 8)})`, sha256, tarball };
+    const sha256 = hash('sha256', upload.tarball);
+    return { name: `${name.slice(0, 60)} (${sha256.slice(0, 8)})`, sha256, ...upload };
   }
 
   private async checkOut(commit: string): Promise<string> {
-    const [cwd, { extract }] = [await this.newFolder(), await optional(import('tar'))];
+    const cwd = await this.newFolder();
     await run('git', ['archive', '--output', `${cwd}.tar`, commit], {});
     await extract({ file: `${cwd}.tar`, cwd });
     if (existsSync(join(cwd, 'package-lock.json'))) await run('npm', ['ci', '--loglevel=error'], { cwd });
@@ -121,7 +130,7 @@ export class Workshop {
       throw new ForgedBuild(
         `the build ${name} was submitted with SHA-256 ${sha256} and now has ${found}: it is not run.`,
       );
-    const [cwd, { extract }] = [await this.newFolder(), await optional(import('tar'))];
+    const cwd = await this.newFolder();
     await writeFile(`${cwd}.tgz`, tarball);
     const manifest = await extract({ file: `${cwd}.tgz`, cwd, strip: 1, strict: true })
       .then(() => manifestIn(cwd))

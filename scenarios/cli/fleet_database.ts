@@ -8,7 +8,6 @@
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type PgBoss from 'pg-boss';
-import { ifInstalled } from '../../core/real/config/package_root.ts';
 import { DataLock } from '../../core/real/host/data_lock.ts';
 import { failureReason, UsageError } from './mistakes.ts';
 
@@ -45,15 +44,6 @@ const tables = `
 /** It may pass: a worker waits, and tries again. */
 export class DatabaseError extends UsageError {}
 
-/** A package that only those have who run a fleet. */
-export async function optional<Module>(loading: Promise<Module>): Promise<Module> {
-  const module = await ifInstalled(loading);
-  if (module !== null) return module;
-  throw new UsageError(
-    'detcd fleet needs more packages: npm install pg pg-boss@10 tar, and @electric-sql/pglite to do without a server.',
-  );
-}
-
 type Query = (text: string, values: unknown[]) => Promise<{ readonly rows?: unknown[] }>;
 
 interface Driver {
@@ -75,7 +65,7 @@ async function serverAt(address: string, connections: number): Promise<Driver> {
     throw new UsageError(
       '--db: expected a folder, or postgres://USER:PASSWORD@HOST:PORT/DATABASE with special characters percent-encoded.',
     );
-  const { default: pg } = await optional(import('pg'));
+  const { default: pg } = await import('pg');
   pg.types.setTypeParser(pg.types.builtins.INT8, Number);
   const timeouts = { connectionTimeoutMillis: 10_000, query_timeout: 60_000, idleTimeoutMillis: 1000 };
   const pool = new pg.Pool({
@@ -107,7 +97,7 @@ async function embeddedIn(folder: string, creates: boolean): Promise<Driver> {
     throw new UsageError(
       `there is no fleet in ${folder}: \`detcd fleet submit\` makes one, --db names another.`,
     );
-  const { PGlite } = await optional(import('@electric-sql/pglite'));
+  const { PGlite } = await import('@electric-sql/pglite');
   let lock: DataLock;
   try {
     lock = DataLock.take(folder);
@@ -181,7 +171,7 @@ export class Database {
   static async open({ address, name, creates, connections = 4 }: Opening): Promise<Database> {
     if (!/^[a-z][a-z0-9]{0,29}$/.test(name))
       throw new UsageError(`--fleet: expected small letters and digits.`);
-    const { default: Boss } = await optional(import('pg-boss'));
+    const { default: Boss } = await import('pg-boss');
     const driver = /:\/|:.*@|password=/.test(address)
       ? await serverAt(address, connections)
       : await embeddedIn(address, creates);

@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { shellWord } from '../../core/real/host/printing.ts';
 import type { CampaignRow, FleetFailure, FleetReport } from '../../sim/trace/fleet_report.ts';
 import { inSeconds } from '../../sim/trace/moment_text.ts';
+import { requireAllowedHost } from './allowed_hosts.ts';
 import type { Database, Sql } from './fleet_database.ts';
 import { countJobs } from './fleet_queue.ts';
 import { grouped, plural } from './format.ts';
@@ -113,8 +114,12 @@ export async function writeReport(db: Database, report: FleetReport, folder: str
   }
 }
 
-/** `address`: `PORT`, for this machine alone, or `HOST:PORT`. */
-export async function serveReport(db: Database, address: string): Promise<Server> {
+/** `address`: `PORT`, for this machine alone, or `HOST:PORT`. `allowedHosts`: more names to accept in the Host header. */
+export async function serveReport(
+  db: Database,
+  address: string,
+  allowedHosts: readonly string[],
+): Promise<Server> {
   const [, host = '127.0.0.1', port] = /^(?:(.+):)?(\d+)$/.exec(address) ?? [];
   if (!(Number(port) < 65_536))
     throw new UsageError(`--listen: expected PORT or HOST:PORT, got "${address}".`);
@@ -129,16 +134,21 @@ export async function serveReport(db: Database, address: string): Promise<Server
     if (id !== undefined) return traceOf(db, Number(id));
     return pageFile(path);
   };
-  const server = createServer(({ method, url = '' }, response) => {
-    const [path = ''] = url.split('?');
-    if (method !== 'GET' && method !== 'HEAD')
-      return void response.writeHead(405, { allow: 'GET, HEAD' }).end();
-    if (path === '/') return void response.writeHead(302, { location: dashboardPath }).end();
-    bodyOf(path).then(
-      (body) => response.writeHead(body === null ? 404 : 200, headersOf(path)).end(body),
-      () => response.writeHead(503).end('the database is away'),
-    );
-  });
+  const fix = 'To allow it, start the dashboard with --allow-host NAME or set DETCD_ALLOW_HOST.';
+  const handler = requireAllowedHost(
+    { allowed: [host, ...allowedHosts], fix },
+    ({ method, url = '' }, response) => {
+      const [path = ''] = url.split('?');
+      if (method !== 'GET' && method !== 'HEAD')
+        return void response.writeHead(405, { allow: 'GET, HEAD' }).end();
+      if (path === '/') return void response.writeHead(302, { location: dashboardPath }).end();
+      bodyOf(path).then(
+        (body) => response.writeHead(body === null ? 404 : 200, headersOf(path)).end(body),
+        () => response.writeHead(503).end('the database is away'),
+      );
+    },
+  );
+  const server = createServer(handler);
   await once(server.listen(Number(port), host), 'listening').catch((error: unknown) => {
     throw new UsageError(`--listen ${address}: ${failureReason(error)}`);
   });

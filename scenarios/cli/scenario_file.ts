@@ -2,12 +2,19 @@
  * A scenario from a person's own file. It is compiled where it needs to be, imported, and held against the form of a scenario, so that a
  * mistake in it is told as a sentence that names the field. Its checksum goes into the trace: only the same file gives the same run.
  */
-import { spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { url as inspectorUrl } from 'node:inspector';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
-import { basename, dirname, extname, isAbsolute, join, relative, resolve } from 'node:path';
+import { basename, extname, isAbsolute, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { inspect, types } from 'node:util';
 import { isMainThread } from 'node:worker_threads';
@@ -15,7 +22,7 @@ import { crc32c } from '../../core/base/bytes.ts';
 import { packageRoot, startThread } from '../../core/real/config/package_root.ts';
 import { memberDefaults } from '../../core/server/config.ts';
 import type { Scenario } from '../../sim/etcd/scenario.ts';
-import { rolldownFor } from '../../sim/programs/bundler.ts';
+import { bundle } from '../../sim/programs/bundler.ts';
 import { hosted } from '../../sim/programs/host.ts';
 import { isPrograms } from '../../sim/programs/scenario.ts';
 import { checkScenario, type Observed, type ScenarioCheck } from '../../sim/run/scenario.ts';
@@ -46,7 +53,7 @@ const loaded = new Map<string, LoadedScenario>();
 
 /**
  * Reads a file whose default export is a Scenario: JavaScript as it is; TypeScript by Node where Node can (22.18 and later), else bundled
- * by rolldown, which vite brings, where that is installed. Throws UsageError that names the file. The same file is read once.
+ * by esbuild. Throws UsageError that names the file. The same file is read once.
  */
 export function loadScenario(path: string): LoadedScenario {
   const absolute = resolve(path);
@@ -160,42 +167,16 @@ function moduleOf(path: string, absolute: string): string {
 }
 
 function bundled(path: string, absolute: string): string {
-  const bundler = rolldownFor(absolute);
-  if (bundler === null) {
-    const ways =
-      'use Node.js 22.18 or later, install vite beside it (npm install --save-dev vite), or compile it';
-    throw new UsageError(
-      `${path}: this Node.js (${process.versions.node}) does not read TypeScript: ${ways}.`,
-    );
-  }
+  const result = bundle({ file: absolute, target: 'node' });
+  if ('error' in result) throw new UsageError(`${path}: can't compile it:\n${result.error}`);
   const folder = mkdtempSync(join(tmpdir(), 'detcd-scenario-'));
   process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
+  // detcd locates files in its own package, so it is linked instead of bundled.
+  mkdirSync(join(folder, 'node_modules'));
+  symlinkSync(fileURLToPath(packageRoot), join(folder, 'node_modules', 'detcd'), 'junction');
   const out = join(folder, 'scenario.mjs');
-  const args = [
-    join(dirname(bundler), '..', 'bin', 'cli.mjs'),
-    absolute,
-    '--format',
-    'esm',
-    '--platform',
-    'node',
-    '--file',
-    out,
-    '--sourcemap',
-  ];
-  const child = spawnSync(process.execPath, [...args, '--logLevel', 'warn'], {
-    cwd: dirname(absolute),
-    encoding: 'utf8',
-    env: { ...process.env, NO_COLOR: '1', FORCE_COLOR: '0' },
-  });
-  if (child.status !== 0) throw new UsageError(`${path}: can't compile it:\n${complaint(child.stderr)}`);
+  writeFileSync(out, result.code);
   return out;
-}
-
-/** What rolldown says, without its own stack. */
-function complaint(said: string): string {
-  const lines = said.trim().split('\n');
-  const stack = lines.findIndex((line) => /^\s+at /.test(line));
-  return (stack < 0 ? lines : lines.slice(0, stack)).slice(0, 12).join('\n').trimEnd();
 }
 
 /** Thrown by detcd at whoever asks for what can't be, or must not be. */

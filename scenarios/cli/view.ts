@@ -9,9 +9,10 @@ import { readFile } from 'node:fs/promises';
 import { createServer, type OutgoingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { basename, extname, join, resolve } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { fileURLToPath } from 'node:url';
 import { packageRoot } from '../../core/real/config/package_root.ts';
-import { rolldownFor } from '../../sim/programs/bundler.ts';
+import { bundle } from '../../sim/programs/bundler.ts';
+import { requireAllowedHost } from './allowed_hosts.ts';
 import { type Command, flagInteger, onePositional, parseFlags, print } from './command.ts';
 import { exitCodes, failureReason, UsageError } from './mistakes.ts';
 import { traceAt } from './run_files.ts';
@@ -32,15 +33,17 @@ Serves the page on this machine, and opens it in your browser: lessons, a live c
     if (path !== null && !existsSync(path)) throw new UsageError(`${path}: no such file or directory`);
     const shown =
       path === null ? startPage : await (/\.[cm]?[jt]s$/.test(path) ? live(path) : recorded(path));
-    const server = createServer(({ method, url = '', headers }, response) => {
-      // A page of another site, whose name was made to point here, is not to read a person's files.
-      if (method !== 'GET' || !/^(?:127\.0\.0\.1|localhost)(?::\d+)?$/.test(headers.host ?? ''))
-        return void response.writeHead(403).end();
-      const asked = url.replace(/\?.*/, '').replace(/^\/$/, '/index.html');
-      void shown
-        .bodyOf(asked)
-        .then((body) => response.writeHead(body === null ? 404 : 200, headersOf(asked)).end(body));
-    });
+    const handler = requireAllowedHost(
+      { fix: 'Use localhost or 127.0.0.1.' },
+      ({ method, url = '' }, response) => {
+        if (method !== 'GET') return void response.writeHead(403).end();
+        const asked = url.replace(/\?.*/, '').replace(/^\/$/, '/index.html');
+        void shown
+          .bodyOf(asked)
+          .then((body) => response.writeHead(body === null ? 404 : 200, headersOf(asked)).end(body));
+      },
+    );
+    const server = createServer(handler);
     await once(server.listen(port, '127.0.0.1'), 'listening').catch((error: unknown) => {
       throw new UsageError(`--port ${port}: ${failureReason(error)}. Leave it out for any free port.`);
     });
@@ -76,20 +79,12 @@ async function live(path: string): Promise<Shown> {
     throw new UsageError(
       `${path}: Node programs can't run in a browser: \`detcd run ${path}\` writes their timeline.`,
     );
-  const bundler = rolldownFor(resolve(path));
-  if (bundler === null)
-    throw new UsageError(`${path}: it needs a bundler beside it: npm install --save-dev rolldown`);
-  const { build } = await import(pathToFileURL(bundler).href);
-  const { output } = await build({
-    input: resolve(path),
-    platform: 'browser',
-    write: false,
-    logLevel: 'silent',
-  });
+  const bundled = bundle({ file: resolve(path), target: 'browser' });
+  if ('error' in bundled) throw new UsageError(`${path}: can't bundle it for a browser:\n${bundled.error}`);
   return {
     hash: `#live=on&scenario=${scenario.name}`,
     async bodyOf(asked) {
-      if (asked === '/own.js') return output[0].code as string;
+      if (asked === '/own.js') return bundled.code;
       if (asked === '/with_own.js') return "import own from '/own.js'; globalThis.ownScenarios = [own];";
       const file = await pageFile(asked);
       return file !== null && /\/run_worker.*\.js$/.test(asked)

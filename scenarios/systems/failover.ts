@@ -366,7 +366,7 @@ const deadMember: Scenario = {
   clients: 1,
   durationMs: 15_000,
   *workload() {},
-  // Who and when: as in swim-death with seed 1, beside which it is shown.
+  // The same crash as in recorded-swim-death, which the lesson shows alongside.
   *nemesis(story) {
     yield* story.sleep(6773);
     story.crash(1);

@@ -128,7 +128,7 @@ class Run {
 
   constructor(request: RunRequest) {
     const { scenario, seed } = request;
-    const worldSeed = `${scenario.name}/${seed}`;
+    const worldSeed = `${scenario.seedPrefix ?? scenario.name}/${seed}`;
     const knobs = knobsOf(request, worldSeed);
     this.options = {
       members: request.members ?? scenario.members,

@@ -101,8 +101,7 @@ const ambushes: readonly Ambush[] = [
     membersMin: 5,
     skipMax: 1,
     withinMs: 3000,
-    // With this number it spares the runs that the documents show.
-    stream: 'overtaken 215',
+    stream: 'overtaken',
   },
   {
     moment: 'snapshotSaved',

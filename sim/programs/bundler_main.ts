@@ -1,7 +1,97 @@
+/** The bundler's child process. It reads a `BundleRequest` and prints a `BundleResult`, both as JSON. */
+import fs from 'node:fs';
+import { createRequire } from 'node:module';
+import path from 'node:path';
 import { json } from 'node:stream/consumers';
-import { bundle } from './bundler.ts';
+import { pathToFileURL } from 'node:url';
+import type * as Esbuild from 'esbuild-wasm';
+import type { BundleRequest, BundleResult } from './bundler.ts';
+import { programOptions, toFunctionBody } from './bundler_program.ts';
 
-// Up to the last byte, also into a pipe.
-process.stdout.end(
-  JSON.stringify(await bundle(process.argv[2] ?? '', (await json(process.stdin)) as string[])),
-);
+declare const WebAssembly: { readonly Module: new (bytes: Uint8Array) => object };
+
+/**
+ * Starts esbuild in this process. Its Node entry point would spawn another `node` without our V8 flag, so
+ * this gives the browser entry point a file system, which Go's runtime looks up in the global `fs`.
+ */
+async function startEsbuild(): Promise<typeof Esbuild> {
+  const require = createRequire(import.meta.url);
+  const goFs = {
+    ...fs,
+    write(
+      fd: number,
+      bytes: Uint8Array,
+      ...rest: [number, number, null, (error: null, count: number) => void]
+    ) {
+      rest[3](null, goFs.writeSync(fd, bytes));
+    },
+  };
+  // esbuild replaces `writeSync` and `read` to exchange messages. Only stdin may use its `read`.
+  let readStdin = fs.read;
+  const read = (...args: Parameters<typeof fs.read>): void => (args[0] === 0 ? readStdin : fs.read)(...args);
+  Object.defineProperty(goFs, 'read', {
+    get: () => read,
+    set(replacement: typeof fs.read) {
+      readStdin = replacement;
+    },
+  });
+  Object.assign(globalThis, { self: globalThis, fs: goFs, path });
+  const esbuild = require('esbuild-wasm/lib/browser.js') as typeof Esbuild;
+  const wasmModule = new WebAssembly.Module(fs.readFileSync(require.resolve('esbuild-wasm/esbuild.wasm')));
+  await esbuild.initialize({ wasmModule, worker: false });
+  return esbuild;
+}
+
+function targetOptions(
+  { file, target, loaded = [] }: BundleRequest,
+  imported: Set<string>,
+): Esbuild.BuildOptions {
+  if (target === 'program') return programOptions(file, new Set(loaded), imported);
+  if (target === 'browser') return { entryPoints: [file], platform: 'browser', sourcemap: false };
+  const url = pathToFileURL(fs.realpathSync(file));
+  return {
+    entryPoints: [file],
+    platform: 'node',
+    // This includes the package's subpaths.
+    external: ['detcd'],
+    sourceRoot: new URL('.', url).href,
+    // Bundled CommonJS needs `require` for built-in modules.
+    banner: { js: `const require = process.getBuiltinModule('module').createRequire(import.meta.url);` },
+  };
+}
+
+function formatError({ text, location }: Esbuild.Message): string {
+  if (location === null) return text;
+  const { file, line, column, lineText } = location;
+  // The first line of a program's module has a generated prefix, which shifts its columns.
+  if (lineText.includes('__detcd.')) return `${file}:${line}: ${text}`;
+  return `${file}:${line}:${column + 1}: ${text}\n${lineText.slice(0, 200)}`;
+}
+
+async function build(request: BundleRequest): Promise<BundleResult> {
+  const esbuild = await startEsbuild();
+  const imported = new Set<string>();
+  try {
+    const { outputFiles } = await esbuild.build({
+      absWorkingDir: path.dirname(fs.realpathSync(request.file)),
+      bundle: true,
+      format: 'esm',
+      target: `node${process.versions.node}`,
+      jsx: 'automatic',
+      sourcemap: 'inline',
+      logLevel: 'silent',
+      ...targetOptions(request, imported),
+      write: false,
+    });
+    const code = outputFiles.map(({ text }) => text).join('');
+    return { code: request.target === 'program' ? toFunctionBody(code) : code, imported: [...imported] };
+  } catch (error) {
+    const first = (error as Partial<Esbuild.BuildFailure>).errors?.[0];
+    if (first === undefined) throw error;
+    return { error: formatError(first) };
+  }
+}
+
+const result = await build((await json(process.stdin)) as BundleRequest);
+// Go's timers would keep the process alive.
+process.stdout.end(JSON.stringify(result), () => process.exit());

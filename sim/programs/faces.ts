@@ -12,6 +12,7 @@ import { addHostFigures, MemberMetrics } from '../../core/real/faces/metrics.ts'
 import { V2Face } from '../../core/real/faces/v2.ts';
 import { allowBackup, type ServedMember, watchWindowAnswers } from '../../core/real/host/member_host.ts';
 import { NodeNetwork, NoPeers } from '../../core/real/host/network.ts';
+import { ResponseScheduler, UnreadResponses } from '../../core/real/host/responses.ts';
 import type { MemberState } from '../../core/server/state.ts';
 import type { MemberProcess } from '../etcd/process.ts';
 import type { Callback, NodeProcess } from './process.ts';
@@ -40,7 +41,7 @@ export class MemberFaces {
       host.config.electionTicks * host.config.heartbeatIntervalMs,
     );
     const methods = [...memberMethods(host, credentials, monitor), ...lockMethods(host, credentials)];
-    const grpc = new GrpcServer(methods, metrics.calls.of, Infinity);
+    const grpc = new GrpcServer(methods, metrics.calls.of, Infinity, host.scheduler);
     addHostFigures(metrics, host, monitor);
     const gateway = new Gateway(host, credentials, new LockGateway(host));
     const face = new HttpFace({
@@ -85,6 +86,8 @@ export class MemberFaces {
       clock,
       config,
       figures,
+      scheduler: new ResponseScheduler(),
+      unread: new UnreadResponses(),
       call,
       get state() {
         return member.state;

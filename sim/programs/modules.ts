@@ -5,7 +5,6 @@
  * Node's modules is kept for that process alone. What it does to a built-in prototype, all see.
  */
 import asyncHooks from 'node:async_hooks';
-import { spawnSync } from 'node:child_process';
 import { Console } from 'node:console';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { EventEmitter } from 'node:events';
@@ -19,8 +18,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { formatWithOptions, parseEnv } from 'node:util';
 import { compileFunction } from 'node:vm';
 import type { LogLevel } from '../../core/ports.ts';
-import { packageRoot } from '../../core/real/config/package_root.ts';
-import { type Bundled, isCommonJs } from './bundler.ts';
+import { bundle, isCommonJs } from './bundler.ts';
 import { fileError, type FileSystem } from './files.ts';
 import { fsOf } from './fs.ts';
 import {
@@ -76,21 +74,14 @@ function compileAlone(file: string): Callback {
 }
 
 function compileBundle(file: string, loaded: ReadonlySet<string>) {
-  const bundler = fileURLToPath(new URL('dist/program/bundler.js', packageRoot));
-  const { stdout, stderr, status } = spawnSync(thread.execPath, [bundler, file], {
-    encoding: 'utf8',
-    maxBuffer: Infinity,
-    input: JSON.stringify([...loaded]),
-  });
-  const bundled: Bundled = status === 0 ? JSON.parse(stdout) : { complaint: stderr };
-  if ('complaint' in bundled) throw new ProgramsError(`${file} can't be bundled: ${bundled.complaint}`);
-  const map = `sourceMappingURL=data:application/json;base64,${Buffer.from(JSON.stringify(bundled.map)).toString('base64')}`;
+  const bundled = bundle({ file, target: 'program', loaded: [...loaded] });
+  if ('error' in bundled) throw new ProgramsError(`${file} can't be bundled: ${bundled.error}`);
   // As a module, for only then does Node read its source map.
   const make = (sort: string) => {
     const module: Loose = new Module(file);
     const head = `module.exports = ${sort} (${parameters.join()}) { 'use strict'; {`;
-    module._compile(`${head}\n${bundled.code}\n}}\n//# ${map}`, `${file}.bundle.cjs`, 'commonjs');
-    return { run: module.exports as Callback, met: bundled.met, module };
+    module._compile(`${head}\n${bundled.code}\n}}`, `${file}.bundle.cjs`, 'commonjs');
+    return { run: module.exports as Callback, met: bundled.imported, module };
   };
   try {
     return make('function');

@@ -8,6 +8,8 @@ import type { Script } from '../world/script.ts';
 export interface AnyScenario<Client, Facts> {
   /** Lower-case words joined by '-': what `detcd run` takes. */
   readonly name: string;
+  /** Combined with the seed to derive all random streams (default: `name`). Lets a renamed copy keep them. */
+  readonly seedPrefix?: string;
   /** The story in one sentence. */
   readonly sentence: string;
   /** Defaults that a run may override. */

@@ -111,7 +111,7 @@ export class SystemWorld extends AnyWorld {
     clients: number,
     links: LinkParameters,
   ) {
-    super(`${scenario.name}/${seed}`, { machines: members, clients }, links);
+    super(`${scenario.seedPrefix ?? scenario.name}/${seed}`, { machines: members, clients }, links);
     this.scenario = scenario;
     this.members = Array.from({ length: members }, (_, i) => i + 1);
     this.processes = this.members.map((number) => new MemberProcess(this, number));

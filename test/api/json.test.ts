@@ -6,16 +6,15 @@ import {
   httpStatusOf,
   JsonError,
   parseJson,
+  messageToJson,
   requestFromJson,
   requestToJson,
   responseFromJson,
   responseToJson,
-  snapshotResponseToJson,
   streamLine,
   watchRequestFromJson,
-  watchResponseToJson,
 } from '../../core/api/json.ts';
-import type { RequestKind } from '../../core/api/rpcs.ts';
+import { type RequestKind, snapshotRpc, watchRpc } from '../../core/api/rpcs.ts';
 import { decodeBase64Loosely, encodeBase64 } from '../../core/base/base64.ts';
 import { type ByteString, fromText } from '../../core/base/bytes.ts';
 
@@ -63,7 +62,7 @@ describe('answers in JSON', () => {
   it('of a watch, with its events, come as lines', () => {
     const header = { cluster_id: 6012025715201963436n, member_id: 6662698563040693991n, raft_term: 2 };
     const kv = { key: fromText('foo'), value: fromText('bar'), version: 1, lease: 0n };
-    const line = watchResponseToJson({
+    const line = messageToJson(watchRpc.response, {
       header: { ...header, revision: 2 },
       watch_id: 0,
       created: false,
@@ -85,7 +84,7 @@ describe('answers in JSON', () => {
         '{"type":"DELETE","kv":{"key":"Zm9v","mod_revision":"3"}}]}}\n',
     );
     const piece = { header: { ...header, revision: 0 }, remaining_bytes: 5, blob: fromText('abc') };
-    expect(snapshotResponseToJson(piece)).toContain('"remaining_bytes":"5","blob":"YWJj"}');
+    expect(messageToJson(snapshotRpc.response, piece)).toContain('"remaining_bytes":"5","blob":"YWJj"}');
   });
 
   it('that are errors have text and code', () => {

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { jsonChunks, measureProtobuf } from '../../core/api/chunks.ts';
 import { messageFromJson, messageToJson } from '../../core/api/json.ts';
 import { keyValue } from '../../core/api/kv.ts';
 import { raftFields } from '../../core/api/raft_request.ts';
@@ -108,6 +109,21 @@ describe('every message', () => {
       );
     },
   );
+
+  it('has the same bytes when it is encoded in chunks of any size', () => {
+    for (const schema of schemas) {
+      const property = fc.property(messageOf(schema), fc.constantFrom(1, 4, 50, 200), (value, chunkBytes) => {
+        expect([...jsonChunks(schema, value, chunkBytes)].join('')).toBe(messageToJson(schema, value));
+        const steps = measureProtobuf(schema, value, chunkBytes);
+        let step = steps.next();
+        while (step.done !== true) step = steps.next();
+        const expected = fromBytes(encodeMessage(schema, value));
+        expect(step.value.length).toBe(expected.length);
+        expect(fromBytes(Buffer.concat([...step.value.chunks]))).toBe(expected);
+      });
+      fc.assert(property, { numRuns: 25 });
+    }
+  });
 
   it('answers damaged bytes with a ProtobufError, never with another one', () => {
     const schema = fc

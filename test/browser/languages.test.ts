@@ -24,7 +24,7 @@ describePage('the language of the page', (stage) => {
     await page.addInitScript(
       `Object.defineProperty(navigator, 'languages', { value: ['de', 'zh-CN', 'en'] })`,
     );
-    await page.goto(`${stage.home}#scenario=leader-isolated&seed=34&bugs=local-reads`);
+    await page.goto(`${stage.home}#scenario=recorded-leader-isolated&seed=34&bugs=local-reads`);
     await page.waitForSelector('.why .jump');
     expect(await languageOf(page)).toBe('zh-Hans');
     expect(await page.locator('.violation-text p').textContent()).toMatch(

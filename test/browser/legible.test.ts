@@ -12,7 +12,7 @@ const notesTexts = `
   proto.fillRect = function (...args) { box = args; return fillRect.apply(this, args); };
   proto.fillText = function (text, x, y) { window.texts.set(text, { x, y, box }); return fillText.apply(this, arguments); };`;
 
-const broken = 'scenario=leader-isolated&seed=34&bugs=local-reads';
+const broken = 'scenario=recorded-leader-isolated&seed=34&bugs=local-reads';
 
 interface DrawnText {
   readonly x: number;

@@ -2,7 +2,12 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
+import { findScenario } from '../../scenarios/catalogue.ts';
+import { runScenario } from '../../sim/etcd/run.ts';
+import type { Scenario } from '../../sim/etcd/scenario.ts';
 import { detcdHere } from '../cli/run_here.ts';
+import { withStoredFaults } from '../fault_schedules.ts';
+import { runWords, specOf } from '../viz/page_model.ts';
 import { drawn } from './browser.ts';
 import { describePage } from './page_stage.ts';
 
@@ -178,9 +183,12 @@ describePage('live runs and forks', (stage) => {
   });
 
   it('look for the nearest passing run when one compares a violated one', async () => {
-    const { page, errors } = await stage.browser.open(
-      `${stage.home}#scenario=minority-partition&seed=5&clients=2&durationMs=4500&bugs=local-reads`,
+    const scenario = findScenario('minority-partition') as Scenario;
+    const { info } = runScenario(
+      withStoredFaults({ scenario, seed: '5', clients: 2, durationMs: 4500, bugs: ['local-reads'] }),
     );
+    const link = await runWords(specOf(info), info);
+    const { page, errors } = await stage.browser.open(`${stage.home}#${link.toString()}`);
     await page.waitForSelector('.verdict.violated');
     await page.keyboard.press('d');
     await page.waitForSelector('.difference-text');
@@ -195,7 +203,7 @@ describePage('live runs and forks', (stage) => {
 
   it('stop looking for it when somebody does not want to wait', async () => {
     const { page, errors } = await stage.browser.open(
-      `${stage.home}#scenario=leader-isolated&seed=2&bugs=local-reads`,
+      `${stage.home}#scenario=recorded-leader-isolated&seed=34&bugs=local-reads`,
     );
     await page.waitForSelector('.verdict.violated');
     await page.keyboard.press('d');

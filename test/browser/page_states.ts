@@ -123,7 +123,7 @@ export const pageStates: readonly PageState[] = [
   { name: 'known bugs', link: 'gallery', ready: '.exhibit' },
   {
     name: 'a known bug',
-    link: 'scenario=leader-isolated&seed=2&bugs=local-reads&bug=local-reads',
+    link: 'scenario=recorded-leader-isolated&seed=34&bugs=local-reads&bug=local-reads',
     ready: '.story',
   },
   { name: 'report of a swarm', link: 'swarm=traces/results.jsonl', ready: '.dashboard' },

@@ -31,7 +31,7 @@ describePage('the page keeps what it shows in its place', (stage) => {
 
   it('a red run opens with what led to it, and that stays while one goes from cause to cause', async () => {
     const { page, errors } = await stage.browser.open(
-      `${stage.home}#scenario=leader-isolated&seed=34&bugs=local-reads`,
+      `${stage.home}#scenario=recorded-leader-isolated&seed=34&bugs=local-reads`,
     );
     const causes = page.locator('.why .jump');
     await causes.filter({ hasText: 'does not know it' }).click();

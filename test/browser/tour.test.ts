@@ -97,7 +97,7 @@ describePage('docs/TOUR.md', (stage) => {
 
   it('has a picture for the README', async () => {
     // The election that made the read of the tour stale, near enough to see every message.
-    const view = 'scenario=leader-isolated&seed=34&bugs=local-reads&from=22134000000&to=22155000000';
+    const view = 'scenario=recorded-leader-isolated&seed=34&bugs=local-reads&from=22134000000&to=22155000000';
     const { page, errors } = await stage.browser.open(`${stage.home}?theme=dark#${view}`, {
       reducedMotion: 'reduce',
     });

@@ -5,12 +5,13 @@ import { hunted } from '../../scenarios/bugs/hunted.ts';
 import { plantedBugs } from '../../scenarios/bugs/registry.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../sim/etcd/run.ts';
+import { withStoredFaults } from '../fault_schedules.ts';
 
 const found = hunted.findings.flatMap((finding) =>
   finding.found === null ? [] : [{ bug: finding.bug as BugId, ...finding.found }],
 );
 
-/** `npm run hunt` makes the whole search; here only the runs that found something are made again. */
+/** `npm run hunt` does the search. This replays the fault schedules of the runs that found a bug. */
 describe('what the last hunt found', () => {
   it('is most of the bugs that really happened, half of them within 200 runs', () => {
     const real = new Set<string>(plantedBugs.flatMap(({ id, code }) => (code === null ? [] : [id])));
@@ -27,9 +28,10 @@ describe('what the last hunt found', () => {
     if (scenario === undefined) throw new Error(`there is no scenario ${run.scenario}`);
     const bug = plantedBugs.find(({ id }) => id === run.bug);
     if (bug === undefined) throw new Error(`there is no bug ${run.bug}: hunt again`);
-    const { verdict } = runScenario({ scenario, seed: run.seed, bugs: [run.bug] }).info;
+    const request = withStoredFaults({ scenario, seed: run.seed, bugs: [run.bug] });
+    const { verdict } = runScenario(request).info;
     const broken = verdict.checks.filter(({ status }) => status === 'violated').map(({ name }) => name);
     expect(isCaught(bug, broken)).toBe(true);
-    expect(runScenario({ scenario, seed: run.seed }).info.verdict.violations).toEqual([]);
+    expect(runScenario({ ...request, bugs: [] }).info.verdict.violations).toEqual([]);
   });
 });

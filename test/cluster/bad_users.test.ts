@@ -4,6 +4,7 @@ import { fromText } from '../../core/base/bytes.ts';
 import { nodeId } from '../../core/base/ids.ts';
 import { openRun, runScenario } from '../../sim/etcd/run.ts';
 import type { Scenario } from '../../sim/etcd/scenario.ts';
+import { withStoredFaults } from '../fault_schedules.ts';
 
 const calm: Scenario = {
   name: 'bad-users',
@@ -64,12 +65,14 @@ it('a client that vanished leaves nothing: no lease, no watch', () => {
 });
 
 it('forged messages find a member that listens to what was said to another', () => {
-  const { verdict } = runScenario({
-    scenario: forgedMessages,
-    seed: '1',
-    durationMs: 3000,
-    bugs: ['message-to-another-member'],
-  }).info;
+  const { verdict } = runScenario(
+    withStoredFaults({
+      scenario: forgedMessages,
+      seed: '1',
+      durationMs: 3000,
+      bugs: ['message-to-another-member'],
+    }),
+  ).info;
   expect(verdict.passed).toBe(false);
 });
 

@@ -14,6 +14,9 @@ const runs = readFileSync(new URL('testdata/false_alarms.jsonl', import.meta.url
   .map((line) => JSON.parse(line) as Omit<RunRequest, 'scenario'> & { name: string; why: string });
 
 it.each(runs)('$name $seed was red: $why', ({ name, ...request }) => {
+  expect(Object.keys(request), 'Store the fault schedule, not only the seed.').toEqual(
+    expect.arrayContaining(['knobs', 'interventions']),
+  );
   const { verdict } = runScenario({ ...request, scenario: findScenario(name) as Scenario }).info;
   expect([verdict.violations, verdict.passed]).toEqual([[], true]);
 });

@@ -10,6 +10,7 @@ import { Alarms, Membership } from '../../core/server/state.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../sim/etcd/run.ts';
 import type { Scenario } from '../../sim/etcd/scenario.ts';
+import { withStoredFaults } from '../fault_schedules.ts';
 
 afterEach(() => void vi.restoreAllMocks());
 
@@ -30,7 +31,7 @@ function refusingPromotions(error: typeof errors.notLeader): void {
   });
 }
 
-it.each<[string, RegExp, () => void]>([
+it.each<[scenario: string, expected: RegExp, inject: () => void, seed?: string]>([
   [
     'careless-operators',
     /what follows from entry \d+ has not/,
@@ -77,6 +78,7 @@ it.each<[string, RegExp, () => void]>([
           return [];
         },
       ),
+    '2',
   ],
   [
     'lease-holders',
@@ -95,14 +97,10 @@ it.each<[string, RegExp, () => void]>([
         this.applier.appliedTerm = 1;
       }),
   ],
-])('%s: %s', (name, sentence, mistake) => {
-  // Not every run comes to every moment. A swarm of 300 makes these four.
-  const found = (): string[] =>
-    ['1', '2', '3', '4']
-      .flatMap(
-        (seed) => runScenario({ scenario: findScenario(name) as Scenario, seed }).info.verdict.violations,
-      )
-      .map((each) => each.sentence);
+])('%s: %s', (name, sentence, mistake, seed = '1') => {
+  const scenario = findScenario(name) as Scenario;
+  const request = withStoredFaults({ scenario, seed });
+  const found = (): string[] => runScenario(request).info.verdict.violations.map((each) => each.sentence);
   expect(found()).toEqual([]);
   mistake();
   expect(found().join('\n')).toMatch(sentence);

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { runScenario } from '../../sim/etcd/run.ts';
 import type { Intervention } from '../../sim/faults/intervention.ts';
+import type { RunFile } from '../../sim/trace/codec.ts';
 import { expectSameAgain, troubled } from './one_trouble.ts';
 
 it('faults follow what members do, from the seed, and are replayed as every other fault is', () => {
@@ -9,8 +10,11 @@ it('faults follow what members do, from the seed, and are replayed as every othe
   });
   const scenario = { ...calm, strikes: true };
   const runs = ['1', '2', '3', '4'].map((seed) => runScenario({ scenario, seed }));
+  const hasCrash = ({ info }: RunFile): boolean => info.interventions.some(({ kind }) => kind === 'crash');
+  while (runs.length < 30 && !runs.some(hasCrash))
+    runs.push(runScenario({ scenario, seed: String(runs.length + 1) }));
   for (const { info } of runs) expect(info.verdict.violations, `seed ${info.seed}`).toEqual([]);
-  const struck = runs.find(({ info }) => info.interventions.some(({ kind }) => kind === 'crash'));
+  const struck = runs.find(hasCrash);
   if (struck === undefined) throw new Error('no run was struck');
   expectSameAgain(scenario, struck);
   expect(runScenario({ scenario: calm, seed: struck.info.seed }).info.interventions).toEqual([]);

@@ -8,6 +8,7 @@ import { judge, runScenario } from '../../sim/etcd/run.ts';
 import { defaultLinks } from '../../sim/world/network.ts';
 import { firstRead, lieAbout } from '../recorded_reads.ts';
 import { runs } from '../runs.ts';
+import { withStoredFaults } from '../fault_schedules.ts';
 
 function loaded(bugs: readonly BugId[] = []): Cluster {
   const cluster = new Cluster({
@@ -105,11 +106,12 @@ describe('the verdict', () => {
   });
 
   it('shows the planted bug in terms of a client, in one of a few seeds', () => {
-    // In the first of these seeds a client sees it.
+    // The first run replays faults under which a client sees the bug. The others are random.
     const seeds = Array.from({ length: runs(1, 20) }, (_, i) => String(i + 7));
-    const infos = seeds.map(
-      (seed) => runScenario({ scenario: powerFailure, seed, bugs: ['respond-before-fsync'] }).info,
-    );
+    const infos = seeds.map((seed, i) => {
+      const request = { scenario: powerFailure, seed, bugs: ['respond-before-fsync'] } as const;
+      return runScenario(i === 0 ? withStoredFaults(request) : request).info;
+    });
     expect(infos.filter(({ verdict }) => verdict.passed)).toEqual([]);
     for (const { verdict } of infos) {
       const marked = verdict.violations.flatMap(({ events }) => events);

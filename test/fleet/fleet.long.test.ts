@@ -2,7 +2,7 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
+import { createServer, get } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
@@ -64,7 +64,7 @@ it('in a folder it needs no server, and its face only shows', async () => {
   });
   expect(detcdIn(folder, 'replay', 'site/failures/1.detcd', '--scenario', 'mine.mjs').out).toContain('SAME');
   expect(detcdIn(folder, 'fleet', 'close', '1').out).toBe('failure 1 is closed\n');
-  const face = started(folder, 'report', '--listen', '0');
+  const face = started(folder, 'report', '--listen', '0', '--allow-host', 'a.example,b.example');
   const [url] = await vi.waitUntil(() => /http\S+/.exec(face.said), 60_000);
   expect(Buffer.from(await (await fetch(`${url}failures/1.detcd`)).arrayBuffer())).toEqual(
     readFileSync(join(folder, 'site/failures/1.detcd')),
@@ -76,6 +76,8 @@ it('in a folder it needs no server, and its face only shows', async () => {
     fetch(`${url}..%2f..%2fpackage.json`),
   ];
   expect((await Promise.all(asked)).map(({ status }) => status)).toEqual([200, 200, 405, 404]);
+  const [named] = await once(get(`${url}fleet.json`, { headers: { host: 'b.example' } }), 'response');
+  expect(named.resume().statusCode).toBe(200);
   expect(detcdIn(folder, 'fleet', 'status').err).toContain('one command at a time');
 });
 

@@ -7,12 +7,23 @@
  * They begin as valid requests, most often made from the tables in core/api (`anyRequest`), so that they come far before they hurt.
  */
 import { gzipSync } from 'node:zlib';
-import { requestToJson } from '../../core/api/json.ts';
-import { type RequestKind, requestKinds, rpcs } from '../../core/api/rpcs.ts';
+import { messageToJson, requestToJson } from '../../core/api/json.ts';
+import type { RequestOp } from '../../core/api/kv.ts';
+import {
+  type RequestKind,
+  requestKinds,
+  type Rpc,
+  rpcs,
+  snapshotRpc,
+  watchRpc,
+} from '../../core/api/rpcs.ts';
+import { bodyOf, encodeMessage, rpcOf } from '../../core/api/wire.ts';
+import { fromText } from '../../core/base/bytes.ts';
 import { ProtobufWriter } from '../../core/base/protobuf.ts';
 import { MessageType } from '../../core/raft/message.ts';
 import { type AnyKind, anyClientRequest, anyRequest, entryOf } from '../../sim/etcd/any_request.ts';
 import type { RandomStream } from '../../sim/world/random.ts';
+import { largeStore } from './large_store.ts';
 import { hurtingNumbers, hurtingTexts, mutateBytes, mutatedJson } from './mutate.ts';
 
 /** Ids in hex, as members say them. */
@@ -52,6 +63,7 @@ export const doors = {
   json: { port: 'client', members: 1, waitMsMax, input: gatewayRequest },
   http: { port: 'client', members: 1, waitMsMax, input: http1Request },
   v2: { port: 'client', members: 1, waitMsMax, input: v2Request },
+  large: { port: 'client', members: 1, waitMsMax, input: largeResponseRequest },
   peers: { port: 'peer', members: 3, waitMsMax: electionMsMax, input: peerRequest },
 } as const satisfies Readonly<Record<string, Door>>;
 
@@ -362,6 +374,60 @@ function v2Request(random: RandomStream): Buffer {
   return random.chance(1, 2)
     ? http({ method, path: `${path}?${form}`, headers })
     : http({ method, path, headers, body: family === '/v2/members' ? '{"peerURLs":["http://x"]}' : form });
+}
+
+// --- small requests against a large store
+
+/** A valid request of a few kilobytes at most, whose response can reach hundreds of megabytes. */
+function largeResponseRequest(random: RandomStream): Buffer {
+  const prefix = random.pick([largeStore.largeValues, largeStore.smallValues]);
+  const keys = { key: fromText(prefix), range_end: fromText(`${prefix}~`) };
+  const repeat = (operation: RequestOp, count: number): RequestOp => ({
+    kind: 'txn',
+    txn: { compare: [], success: Array.from({ length: count }, () => operation), failure: [] },
+  });
+  switch (random.below(8)) {
+    case 0:
+      return http({ path: `${largeStore.v2Directory}?recursive=true&quorum=${random.chance(1, 2)}` });
+    case 1:
+      return validCall(random, snapshotRpc, {});
+    case 2:
+    case 3:
+      return validCall(random, watchRpc, {
+        kind: 'create',
+        create: { ...keys, start_revision: 1, prev_kv: random.chance(1, 2) },
+      });
+    default: {
+      const range: RequestOp = {
+        kind: 'range',
+        range: { ...keys, keys_only: random.chance(1, 4), serializable: random.chance(1, 2) },
+      };
+      const txn = repeat(range, random.between(1, 60));
+      const request = random.pick([range, txn, repeat(txn, random.between(1, 6))]);
+      return validCall(random, rpcOf(request.kind), bodyOf(request));
+    }
+  }
+}
+
+/** Uses the JSON gateway or gRPC. Half of the gRPC clients never open their flow-control window. */
+function validCall<Request>(
+  random: RandomStream,
+  rpc: Pick<Rpc<Request, never>, 'grpcPath' | 'httpPaths' | 'request'>,
+  request: Request,
+): Buffer {
+  if (random.chance(1, 2))
+    return http({
+      method: 'POST',
+      path: random.pick(rpc.httpPaths),
+      body: messageToJson(rpc.request, request),
+    });
+  const windows = random.chance(1, 2) ? [0, 1] : [];
+  return Buffer.concat([
+    ...opening,
+    frame(Frame.headers, endHeaders, 1, headerBlock(callHeaders(rpc.grpcPath))),
+    ...windows.map((stream) => frame(Frame.windowUpdate, 0, stream, uint32(2 ** 30))),
+    ...dataFrames(1, grpcMessage(encodeMessage(rpc.request, request))),
+  ]);
 }
 
 // --- between members

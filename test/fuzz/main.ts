@@ -239,8 +239,11 @@ async function fuzz(
   const rounds = Math.ceil(ms / roundMsMax);
   const begun: Record<string, number> = {};
   for (let left = rounds; left > 0; left--) {
-    for (const members of [1, 3]) {
-      const some = names.filter((name) => doors[name].members === members);
+    // `large` gets its own cluster, because the other inputs delete keys, compact history and raise alarms.
+    const shared = [1, 3].map((members) =>
+      names.filter((name) => name !== 'large' && doors[name].members === members),
+    );
+    for (const some of [...shared, names.filter((name) => name === 'large')]) {
       if (some.length > 0) await round(some, choice, begun, (doorMs * some.length) / rounds);
     }
   }

@@ -14,6 +14,7 @@ import { packageRoot } from '../../core/real/config/package_root.ts';
 import { Cluster, type ClusterMember, eventually } from '../real/serve/cluster.ts';
 import type { CanaryCage, CanaryMember, CanaryNews } from './canary.ts';
 import type { ClusterIds, Door } from './doors.ts';
+import { fillLargeStore } from './large_store.ts';
 
 /** An input that a port is given. */
 export interface Attack {
@@ -64,6 +65,7 @@ export class Target {
   private sent: Sent[] = [];
   private isEnding = false;
   private aliveMs = 0;
+  private filled: Promise<void> | undefined;
 
   private constructor(cluster: Cluster, ids: ClusterIds, heapBefore: readonly number[]) {
     this.cluster = cluster;
@@ -120,6 +122,12 @@ export class Target {
 
   /** Resolves when it was answered, or nobody will. */
   async attack(attack: Attack): Promise<void> {
+    if (attack.door === 'large') {
+      this.filled ??= fillLargeStore(this.cluster.members[0] as ClusterMember).catch((error: Error) =>
+        this.fail(`could not fill the store: ${error.message}`),
+      );
+      await this.filled;
+    }
     const sent: Sent = { ...attack, atMs: Date.now(), endedMs: Infinity };
     this.sent.push(sent);
     if (this.sent.length > 4000) this.sent = this.sent.filter(({ endedMs }) => endedMs > Date.now() - 30_000);

@@ -12,7 +12,18 @@ export const tarball = (): string => join(home(), `detcd-${version}.tgz`);
 export const alone = (): string => join(home(), 'alone');
 export const equipped = (): string => join(home(), 'equipped');
 
-const beside = 'etcd3 vitest@4 jest@30 typescript@5.9 @types/node@20 pg pg-boss@10 tar @electric-sql/pglite';
+const beside = 'etcd3 vitest@4 jest@30 typescript@5.9 @types/node@20';
+
+/** A TypeScript scenario that passes only if its TypeScript program ran. */
+export const typeScriptProject = {
+  'program.ts': `import { format } from 'node:util';
+    enum Status { Ready = 'ready' }
+    console.log(format('%s', Status.Ready));`,
+  'scenario.ts': `import { unique } from 'detcd';
+    import type { Programs } from 'detcd/programs';
+    export default { machines: { a: { program: './program.ts' } }, *story() {},
+      check: ({ notes }) => notes('ready').length > 0 && unique([1]) } satisfies Programs;`,
+};
 
 export function setup(): () => void {
   process.env['DETCD_INSTALLED'] = realpathSync(mkdtempSync(join(tmpdir(), 'detcd-package-')));

@@ -84,7 +84,6 @@ export const notRunHere: Readonly<Record<string, string>> = {
   'detcd serve --auto-tls': 'package.test.ts runs it',
   'npm run mutants -- --pack DIR': 'test/fleet/fleet.long.test.ts runs it',
   'npm install etcd3 vitest@4': 'installed.ts installs these, with others',
-  'npm install pg pg-boss@10 tar': 'installed.ts installs these, with others',
   'npm run format': 'takes a minute; `npm run lint` has the same with --check',
   'npm run bench -- sim': 'takes minutes before it prints anything',
   'node --cpu-prof dist/bench/main.js sim': 'the same',

@@ -1,22 +1,24 @@
 /** What somebody gets who installs the tarball, and what they are told in their first hour. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
-import { alone, equipped, Job, sh, write } from './installed.ts';
+import { Client, credentials } from '@grpc/grpc-js';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { alone, equipped, Job, sh, typeScriptProject, write } from './installed.ts';
 
 const installed = (path: string): string => readFileSync(join(alone(), 'node_modules/detcd', path), 'utf8');
 
 describe('installed alone', () => {
-  it('takes less than 10 MB, runs no script, and names its licences', async () => {
-    const { output } = await sh('du -sk node_modules', alone());
-    expect(Number.parseInt(output) * 1024).toBeLessThan(10_000_000);
-    expect(readdirSync(join(alone(), 'node_modules')).filter((name) => !name.startsWith('.'))).toEqual([
-      'detcd',
-      'undici',
-    ]);
+  it('has no peer dependencies or install scripts, and names its licences', () => {
+    expect(JSON.parse(installed('package.json'))).not.toHaveProperty('peerDependencies');
     expect(readFileSync(join(alone(), 'package-lock.json'), 'utf8')).not.toContain('hasInstallScript');
     expect(installed('dist/program/LICENSES.md')).toMatch(/## @grpc\/grpc-js .*Apache-2.0/);
     expect(installed('dist/viz/LICENSES.md')).toMatch(/## d3-zoom .*ISC/);
+  });
+
+  it('brings no native add-on', () => {
+    const files = readdirSync(join(alone(), 'node_modules'), { recursive: true, encoding: 'utf8' });
+    expect(files).toContain(join('esbuild-wasm', 'esbuild.wasm'));
+    expect(files.filter((file) => file.endsWith('.node'))).toEqual([]);
   });
 
   it('has types for each export that hold under strict and nodenext, without those of Node', async () => {
@@ -49,19 +51,31 @@ describe('installed alone', () => {
     expect((await sh('npx detcd run get.mjs', alone())).output).toContain('PASSED');
   });
 
-  it('serves, and says what it does without', async () => {
-    const member = new Job('npx detcd serve', alone());
-    await member.prints(/ready to serve/);
-    const { output } = await sh('npx detcd ctl put a b', alone()).finally(() => member.stop());
-    expect([output, member.output]).toEqual([
-      'OK\n',
-      expect.stringContaining('reflection is off: npm install'),
-    ]);
-    const urls = '--listen-client-urls https://localhost:2379 --advertise-client-urls https://localhost:2379';
-    expect(await sh(`npx detcd serve --auto-tls ${urls}`, alone())).toEqual({
-      code: 2,
-      output: expect.stringContaining('npm install selfsigned'),
+  it('runs a TypeScript scenario and a TypeScript program', async () => {
+    write(alone(), typeScriptProject);
+    expect(await sh('npx detcd run scenario.ts', alone())).toEqual({
+      code: 0,
+      output: expect.stringContaining('PASSED'),
     });
+  });
+
+  it('serves with --auto-tls and gRPC reflection', async () => {
+    const urls = 'http://127.0.0.1:2379,https://127.0.0.1:22379';
+    const member = new Job(
+      `npx detcd serve --auto-tls --listen-client-urls ${urls} --advertise-client-urls ${urls}`,
+      alone(),
+    );
+    onTestFinished(() => member.stop());
+    await member.prints(/ready to serve/);
+    expect((await sh('npx detcd ctl put a b', alone())).output).toBe('OK\n');
+    const client = new Client('127.0.0.1:2379', credentials.createInsecure());
+    onTestFinished(() => client.close());
+    const listServices = Buffer.from([0x3a, 0]);
+    for (const version of ['v1', 'v1alpha']) {
+      const path = `/grpc.reflection.${version}.ServerReflection/ServerReflectionInfo`;
+      const call = client.makeBidiStreamRequest(path, (bytes: Buffer) => bytes, String);
+      expect(await call.end(listServices).toArray()).toEqual([expect.stringContaining('etcdserverpb.KV')]);
+    }
   });
 });
 

@@ -13,9 +13,7 @@ it.each(['run', 'swarm --jobs 6'])('detcd %s tells the line of a callback that n
 
 it('is explored, and judged by each client’s own order where it asks for that', () => {
   const { folder, file } = exampleStore("name: 'my-store',", "consistency: 'sequential',");
-  expect(detcdIn(folder, 'run', file, '--seed', '9').out).toMatch(
-    /VIOLATED {2}sequential consistency[^]*which follows/,
-  );
+  expect(detcdIn(folder, 'run', file).out).toMatch(/VIOLATED {2}sequential consistency[^]*which follows/);
   expect(detcdIn(folder, 'explore', '--guided', file, '--runs', '6').out).toContain('VIOLATED');
 });
 

@@ -32,9 +32,9 @@ const answers = { onRequest: (_: unknown, answer: (response: unknown) => void) =
 const sentences = ({ info }: RunFile): string[] => info.verdict.violations.map(({ sentence }) => sentence);
 
 describe('the example of docs/SYSTEMS.md', () => {
-  it('is red at the seed that the text names, and its trace replays', () => {
+  it('fails under its scripted faults, and its trace replays', () => {
     const { folder, file } = exampleStore();
-    const ran = detcdIn(folder, 'run', file, '--seed', '9', '--out', join(folder, 'out'));
+    const ran = detcdIn(folder, 'run', file, '--out', join(folder, 'out'));
     expect(ran.err).toBe('');
     expect(ran.out).toContain('VIOLATED  linearizability');
     const replayed = detcdIn(folder, 'replay', join(folder, 'out', 'trace.detcd'), '--scenario', file);

@@ -4,6 +4,7 @@ import { applyCommand, type Range, splitOff } from '../../scenarios/systems/perc
 import { checkRecorded } from '../../sim/faults/check.ts';
 import { ownSystem } from '../../sim/system/run.ts';
 import { isThorough, runs } from '../runs.ts';
+import { withStoredFaults } from '../fault_schedules.ts';
 
 it.each(multiraftStories)(
   '$name keeps what it promises; only snapshot isolation shows write skew',
@@ -12,6 +13,9 @@ it.each(multiraftStories)(
       { length: runs(1, 12) },
       (_, i) => ownSystem.run({ scenario, seed: String(i + 1), durationMs: runs(3000, 12_000) }).info,
     );
+    // Random faults do not always produce write skew. These do.
+    if (scenario.name === 'multiraft-write-skew')
+      infos.push(ownSystem.run(withStoredFaults({ scenario, seed: '1', durationMs: 3000 })).info);
     expect(infos.flatMap(({ verdict }) => verdict.violations)).toEqual([]);
     const lost = infos
       .flatMap(({ verdict }) => verdict.checks)

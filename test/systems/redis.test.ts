@@ -5,6 +5,7 @@ import { ownSystem } from '../../sim/system/run.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { Kind, ownMessageTypes } from '../../sim/trace/kinds.ts';
 import { isThorough, runs } from '../runs.ts';
+import { withStoredFaults } from '../fault_schedules.ts';
 
 function storyOf(name: string): SystemScenario {
   const story = redisStories.find((each) => each.name === name);
@@ -43,7 +44,9 @@ function sent({ info, trace }: RunFile, type: string): number {
 
 describe('Redis with Sentinel', () => {
   it('loses acknowledged writes in a failover; who stayed with the majority needs no whole copy', () => {
-    const file = run('redis-failover', '1', 12_000);
+    const file = ownSystem.run(
+      withStoredFaults({ scenario: storyOf('redis-failover'), seed: '1', clients: 2, durationMs: 12_000 }),
+    );
     const [check] = file.info.verdict.checks;
     expect(check?.status).toBe('not promised');
     expect(check?.detail).toMatch(

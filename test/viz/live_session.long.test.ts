@@ -118,9 +118,15 @@ describe('a fork', () => {
 });
 
 describe('the nearest passing run', () => {
+  const partition = [
+    { atNs: 2_638_000_000, kind: 'note', text: 'splitting off n1 and n2' },
+    { atNs: 2_638_000_000, kind: 'cut', from: [1, 2], to: [3, 4, 5] },
+    { atNs: 2_638_000_000, kind: 'cut', from: [3, 4, 5], to: [1, 2] },
+  ] as const;
+
   it('does without one intervention, the last that matters', () => {
     const options = { clients: 2, durationMs: 4500, bugs: ['local-reads'] };
-    const asked = { scenario: 'minority-partition', seed: '5', options };
+    const asked = { scenario: 'minority-partition', seed: '5', options, interventions: partition };
     const broken = runScenario(requestOf(asked));
     const { interventions } = broken.info;
     const spec = { ...asked, interventions };
@@ -142,7 +148,7 @@ describe('the nearest passing run', () => {
 
   it('is the one without the planted bug when leaving out one thing does not help, or takes too long', () => {
     const options = { clients: 2, durationMs: 4500, bugs: ['local-reads'] };
-    const asked = { scenario: 'minority-partition', seed: '5', options };
+    const asked = { scenario: 'minority-partition', seed: '5', options, interventions: partition };
     const spec = { ...asked, interventions: runScenario(requestOf(asked)).info.interventions };
     const tried: string[] = [];
     const note = (runs: number, of: number): void => void tried.push(`${runs} of ${of}`);

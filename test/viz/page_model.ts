@@ -24,6 +24,7 @@ export * from '../../viz/model/event_words.ts';
 export { durationText } from '../../sim/faults/fault.ts';
 export { interventionWords, isRepair } from '../../sim/faults/intervention.ts';
 export * from '../../viz/model/run_source.ts';
+export { runWords, specOf } from '../../viz/live/run_link.ts';
 export * from '../../viz/model/load_protocol.ts';
 export * from '../../viz/panels/search.ts';
 export * from '../../viz/panels/event_table.ts';

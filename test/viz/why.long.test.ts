@@ -22,7 +22,7 @@ function told(name: string, seed: string, bug: BugId): string {
 }
 
 it('a lost write is told from the early acknowledgement to the leader that lacks it', () => {
-  const words = told('majority-crash', '14', 'respond-before-fsync');
+  const words = told('recorded-majority-crash', '14', 'respond-before-fsync');
   expect(words).toMatch(
     /(n\d) acknowledges entry (\d+) before its disk has it.*\1 crashes.*\1 starts again, without entry \2.*is elected, though its log ends before.*answer to get/s,
   );

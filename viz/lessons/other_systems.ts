@@ -185,7 +185,7 @@ const manyGroups: Lesson = {
   title: 'Many raft groups: who finishes a commit?',
   summary: 'How a transaction across ranges is decided when its client has failed.',
   runs: [
-    { name: 'with many groups', scenario: 'multiraft-coordinators', seed: '1' },
+    { name: 'with many groups', scenario: 'recorded-multiraft-coordinators', seed: '1' },
     { name: 'with etcd', scenario: 'lesson-transfer-etcd', seed: '1' },
   ],
   sideBySide: true,
@@ -271,7 +271,7 @@ const gossip: Lesson = {
   title: 'Gossip: who is still there?',
   summary: 'How machines learn of an end without a leader, as in Consul.',
   runs: [
-    { name: 'with gossip', scenario: 'swim-death', seed: '1' },
+    { name: 'with gossip', scenario: 'recorded-swim-death', seed: '1' },
     { name: 'with etcd', scenario: 'lesson-death-etcd', seed: '1' },
   ],
   sideBySide: true,

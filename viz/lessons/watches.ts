@@ -189,7 +189,7 @@ export const v2Watch: Lesson = {
   title: 'A watch that was away: v2 and v3',
   summary: 'Why etcd’s old API could not promise what the new one does.',
   runs: [
-    { name: 'with v2', scenario: 'v2-watches', seed: '5' },
+    { name: 'with v2', scenario: 'recorded-v2-watches', seed: '5' },
     { name: 'with v3', scenario: 'lesson-v2-watch', seed: '1' },
   ],
   steps: [

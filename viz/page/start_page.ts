@@ -27,7 +27,7 @@ interface StoryLink {
 const brokenRuns = [
   {
     scenario: 'majority-crash',
-    href: '#scenario=majority-crash&seed=23&bugs=respond-before-fsync',
+    href: '#scenario=recorded-majority-crash&seed=14&bugs=respond-before-fsync',
     name: later('majority-crash, broken'),
     words: later(
       'The same story with a planted bug: members answer before their disks have the data. The checkers find it.',
@@ -35,7 +35,7 @@ const brokenRuns = [
   },
   {
     scenario: 'leader-isolated',
-    href: '#scenario=leader-isolated&seed=34&bugs=local-reads',
+    href: '#scenario=recorded-leader-isolated&seed=34&bugs=local-reads',
     name: later('leader-isolated, a stale read'),
     words: later(
       'A leader that was cut off goes on answering reads by itself, with a planted bug: find out why in three minutes.',
@@ -90,7 +90,7 @@ export function startPage(
       more.append(
         h(
           'a',
-          { href: '#scenario=leader-isolated&seed=34&bugs=local-reads' },
+          { href: '#scenario=recorded-leader-isolated&seed=34&bugs=local-reads' },
           t`A stale read: find out why in three minutes`,
         ),
         h('a', { href: '#live=on' }, t`An empty cluster, live`),

@@ -15,16 +15,6 @@ function above(folder: URL): URL {
   return above(parent);
 }
 
-/** An optional peer of this package, which only those have who use what it is for. Null if it is not installed. */
-export async function ifInstalled<Module>(loading: Promise<Module>): Promise<Module | null> {
-  try {
-    return await loading;
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ERR_MODULE_NOT_FOUND') throw error;
-    return null;
-  }
-}
-
 /**
  * Starts a thread of this package. Node can't run the sources in one, so it runs the bundled file that the build made. Its environment says
  * where the program's compile cache is (see bin/detcd.mjs): threads don't hear of it otherwise.

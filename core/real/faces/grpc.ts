@@ -8,7 +8,6 @@
  * A client may require a leader: its streams end when the member has known none for three election timeouts.
  */
 import { createHash } from 'node:crypto';
-import { EventEmitter } from 'node:events';
 import { existsSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
@@ -22,24 +21,21 @@ import {
   requestKinds,
   rpcs,
   snapshotRpc,
-  type SuccessResponse,
   watchRpc,
 } from '../../api/rpcs.ts';
 import { messageSchema, string, uint32 } from '../../api/schema.ts';
 import type { WatchRequest, WatchResponse } from '../../api/watch.ts';
-import { bodyOf, encodeResponse, requestOf, rpcOf } from '../../api/wire.ts';
+import { bodyOf, requestOf, rpcOf } from '../../api/wire.ts';
 import { type ByteString, fromBytes, fromText } from '../../base/bytes.ts';
 import { type NodeId, noNode } from '../../base/ids.ts';
-import { allUnreadBytesMax, keepAlivesWaitingMax, pairsPerTurn, unreadBytesMax } from '../../limits.ts';
+import { keepAlivesWaitingMax } from '../../limits.ts';
 import type { Log } from '../../ports.ts';
-import { answerBytes, isOfKeys } from '../../server/apply_kv.ts';
 import type { Member } from '../../server/member.ts';
 import { errorOfReason, reasonOf, RequestFailure } from '../config/errors.ts';
-import { ifInstalled, packageRoot } from '../config/package_root.ts';
+import { packageRoot } from '../config/package_root.ts';
 import type { ServedMember } from '../host/member_host.ts';
-import { toStranger } from '../security/strangers.ts';
 import type { CertificateNames } from '../security/tokens.ts';
-import { type Call, methodName, methodOf, served, type ServedMethod, serviceName } from './grpc_server.ts';
+import { type Call, methodOf, served, type ServedMethod, serviceName } from './grpc_server.ts';
 
 /** The services of etcd that are methods of the member. */
 export function memberMethods(
@@ -57,54 +53,15 @@ export function memberMethods(
   ];
 }
 
-/** Answers below are not counted: their number is bounded by that of the streams. */
-const smallBytes = 64 * 1024;
-
-/** Small answers always go out: whoever reads a long list may write meanwhile. */
-function isLarge(response: SuccessResponse): boolean {
-  const bytes = isOfKeys(response) ? answerBytes(response) : encodeResponse(response).length;
-  return bytes > smallBytes;
-}
-
-/** Large answers that wait for their clients to read them. */
-class Unread {
-  private allBytes = 0;
-  private readonly byClient = new Map<Socket, number>();
-
-  /** Whether the client of this call leaves so much lying that it gets no more. */
-  private isFull(call: Call): boolean {
-    if (this.allBytes <= unreadBytesMax) return false;
-    const own = this.byClient.get(call.socket) ?? 0;
-    return own > unreadBytesMax || (own > 0 && this.allBytes > allUnreadBytesMax);
-  }
-
-  /** Answers if there is room, and counts that until it has left. */
-  answer(call: Call, response: SuccessResponse): void {
-    if (this.isFull(call) && isLarge(response)) return call.end(errors.tooManyRequests);
-    const size = call.answer(bodyOf(response));
-    if (size < smallBytes) return;
-    this.add(call.socket, size);
-    call.whenFlushed(() => this.add(call.socket, -size));
-  }
-
-  private add(client: Socket, bytes: number): void {
-    this.allBytes += bytes;
-    const own = (this.byClient.get(client) ?? 0) + bytes;
-    if (own === 0) this.byClient.delete(client);
-    else this.byClient.set(client, own);
-  }
-}
-
 /** All methods with one answer for one request: they go to the member as they are. */
 function unaryMethods(host: ServedMember, credentials: Credentials): readonly ServedMethod[] {
-  const unread = new Unread();
   const serve = (kind: RequestKind, call: Call): void => {
-    const send = (response: SuccessResponse): void => unread.answer(call, response);
     const answer = (response: ClientResponse): void => {
+      if (!call.isOpen) return;
       if (response.kind === 'error') call.end(response);
-      else if (response.kind === 'range' && response.range.kvs.length > pairsPerTurn)
-        setTimeout(toStranger(send), 0, response);
-      else send(response);
+      else if (host.unread.admit(call.socket, response, (release) => call.whenFlushed(release)))
+        call.answer(bodyOf(response));
+      else call.end(errors.tooManyRequests);
     };
     call.onRequest = (request) => {
       if (requiresLeader(call) && host.member.leader === noNode) answer(errors.noLeader);
@@ -338,46 +295,33 @@ export function protoFolder(): string | null {
   return existsSync(`${folder}rpc.proto`) ? folder : null;
 }
 
-/** Health checks and reflection, about these methods. No client of etcd needs reflection, so a member does without its packages. */
+/** Health checks and reflection, about these methods. */
 export async function informationMethods(
   methods: readonly ServedMethod[],
   log: Log,
 ): Promise<ServedMethod[]> {
   const services = [...new Set(methods.map(({ definition }) => serviceName(definition.path)))];
   const all = healthMethods(['', ...services]);
-  const loader = await ifInstalled(import('@grpc/proto-loader'));
-  const reflection = await ifInstalled(import('@grpc/reflection'));
   const folder = protoFolder();
-  if (loader === null || reflection === null)
-    log.line('info', "gRPC's reflection is off: npm install @grpc/reflection @grpc/proto-loader");
-  else if (folder === null) log.line('warning', 'reflection is off: core/real/proto was not found');
-  else {
-    const definition = loader.loadSync([...protoFiles], { includeDirs: [folder], keepCase: true });
-    new reflection.ReflectionService(definition, { services }).addToServer({
-      addService(service, handlers) {
-        for (const method of Object.values(service))
-          all.push(served(method, asStream(handlers[methodName(method.path)] as StreamHandler)));
-      },
-    });
-  }
+  if (folder === null) log.line('warning', 'reflection is off: core/real/proto was not found');
+  else all.push(...(await reflectionMethods(folder, services)));
   return all;
 }
 
-type StreamHandler = (stream: object) => void;
-
-/** For a handler that was written for a stream of grpc-js, in both directions. */
-function asStream(handle: StreamHandler): (call: Call) => void {
-  return (call) => {
-    const write = (response: unknown): void => {
-      // Who does not read is not served on.
-      call.setPaused(true);
-      call.send(response, () => call.setPaused(false));
-    };
-    const stream = Object.assign(new EventEmitter(), { write, end: () => call.end() });
-    call.onRequest = (request) => stream.emit('data', request);
-    call.onRequestsEnded = () => stream.emit('end');
-    handle(stream);
-  };
+/** grpc.reflection.v1 and v1alpha, which have the same messages. */
+async function reflectionMethods(folder: string, services: string[]): Promise<ServedMethod[]> {
+  const { createReflection } = await import('./reflection.ts');
+  const { method, respond } = createReflection(folder, protoFiles, services);
+  return ['v1', 'v1alpha'].map((version) =>
+    served({ ...method, path: method.path.replace('v1', version) }, (call) => {
+      call.onRequest = (request) => {
+        // Backpressure: read the next request only after this response is written.
+        call.setPaused(true);
+        call.send(respond(request), () => call.setPaused(false));
+      };
+      call.onRequestsEnded = () => call.end();
+    }),
+  );
 }
 
 /** grpc.health.v1: a member that answers at all is serving, as etcd 3.4 is. */

@@ -13,12 +13,14 @@ import http2, { type IncomingHttpHeaders, type ServerHttp2Session, type ServerHt
 import type { Socket } from 'node:net';
 import { unzipSync } from 'node:zlib';
 import type { MethodDefinition } from '@grpc/grpc-js';
+import { estimateBytes, measureProtobuf } from '../../api/chunks.ts';
 import { type ErrorResponse, grpcCodes } from '../../api/errors.ts';
 import type { Rpc } from '../../api/rpcs.ts';
 import type { MessageSchema } from '../../api/schema.ts';
 import { decodeMessage, encodeMessage } from '../../api/wire.ts';
-import { requestBytesMax } from '../../limits.ts';
+import { requestBytesMax, responseChunkBytes } from '../../limits.ts';
 import { reasonOf } from '../config/errors.ts';
+import { type Chunk, isSmallResponse, ResponseScheduler, ResponseWriter } from '../host/responses.ts';
 import { gated } from '../security/frame_gate.ts';
 
 // --- methods
@@ -32,17 +34,23 @@ function encoder<T>(schema: MessageSchema<T>): (value: T) => Buffer {
   };
 }
 
+/** Without `responseSchema`, each response is encoded in one step. */
+export interface GrpcMethod<Request, Response> extends MethodDefinition<Request, Response> {
+  readonly responseSchema?: MessageSchema<Response>;
+}
+
 /** A method as grpc-js describes one. Its messages are written and read by their tables: the same as in the log and on the peers' wire. */
 export function methodOf<Request, Response>(
   { grpcPath, request, response }: Pick<Rpc<Request, Response>, 'grpcPath' | 'request' | 'response'>,
   streaming: Streaming,
-): MethodDefinition<Request, Response> {
+): GrpcMethod<Request, Response> {
   return {
     path: grpcPath,
     requestStream: streaming === 'bothStream',
     responseStream: streaming !== 'unary',
     requestSerialize: encoder(request),
     requestDeserialize: (bytes) => decodeMessage(request, bytes),
+    responseSchema: response,
     responseSerialize: encoder(response),
     responseDeserialize: (bytes) => decodeMessage(response, bytes),
   };
@@ -50,13 +58,13 @@ export function methodOf<Request, Response>(
 
 /** A method and what answers it. */
 export interface ServedMethod {
-  readonly definition: MethodDefinition<unknown, unknown>;
+  readonly definition: GrpcMethod<unknown, unknown>;
   readonly begin: (call: Call) => void;
 }
 
 /** `begin` is given each call before its first request, and says what is to become of that. */
 export function served<Request, Response>(
-  definition: MethodDefinition<Request, Response>,
+  definition: GrpcMethod<Request, Response>,
   begin: (call: Call<Request, Response>) => void,
 ): ServedMethod {
   return { definition, begin } as unknown as ServedMethod;
@@ -111,7 +119,8 @@ export class Call<Request = unknown, Response = unknown> {
   /** It has ended, however that came. */
   onEnded: () => void = nobody;
   private readonly stream: ServerHttp2Stream;
-  private readonly method: MethodDefinition<Request, Response>;
+  private readonly writer: ResponseWriter;
+  private readonly method: GrpcMethod<Request, Response>;
   private readonly figures: CallFigures;
   /** Null: it has ended. */
   private count: ((code: number) => void) | null;
@@ -126,9 +135,11 @@ export class Call<Request = unknown, Response = unknown> {
     stream: ServerHttp2Stream,
     headers: IncomingHttpHeaders,
     socket: Socket,
-    method: MethodDefinition<Request, Response>,
+    method: GrpcMethod<Request, Response>,
     figures: CallFigures,
+    scheduler: ResponseScheduler,
   ) {
+    this.writer = new ResponseWriter(scheduler, socket, stream);
     this.stream = stream;
     this.headers = headers;
     this.socket = socket;
@@ -150,15 +161,23 @@ export class Call<Request = unknown, Response = unknown> {
 
   /** One of a stream of answers. `sent` is called when the connection has taken it, unless the call has ended by then. */
   send(response: Response, sent: () => void = nobody): void {
-    if (this.isOpen) this.stream.write(this.framed(response), () => this.isOpen && sent());
+    if (!this.isOpen) return;
+    this.sendHeaders();
+    this.writer.write(response, this.chunks(response), () => this.isOpen && sent());
   }
 
-  /** The only answer. Returns its size in bytes; 0 if nobody waits for it. */
-  answer(response: Response): number {
-    if (!this.isOpen) return 0;
-    const bytes = this.framed(response);
-    this.close(null, bytes);
-    return bytes.length;
+  /** Sends the only response and ends the call. */
+  answer(response: Response): void {
+    if (!this.isOpen) return;
+    this.sendHeaders();
+    if (isSmallResponse(response)) return this.close(null, this.framed(response));
+    this.send(response);
+    this.close(null);
+  }
+
+  /** Calls `then` once no earlier response is waiting to be encoded. */
+  afterQueued(then: () => void): void {
+    this.writer.afterQueued(then);
   }
 
   /** After all that was sent. `status`: what went wrong. */
@@ -180,6 +199,24 @@ export class Call<Request = unknown, Response = unknown> {
     else this.stream.resume();
   }
 
+  private sendHeaders(): void {
+    if (!this.stream.headersSent) this.stream.respond(responseHeaders, withTrailers);
+  }
+
+  private *chunks(response: Response): Generator<Chunk> {
+    const schema = this.method.responseSchema;
+    if (schema === undefined || estimateBytes(response, responseChunkBytes) <= responseChunkBytes) {
+      yield this.framed(response);
+      return;
+    }
+    const { length, chunks } = yield* measureProtobuf(schema, response);
+    this.figures.sent(length);
+    const prefix = Buffer.alloc(prefixBytes);
+    prefix.writeUInt32BE(length, 1);
+    yield prefix;
+    yield* chunks;
+  }
+
   private framed(response: Response): Buffer {
     const message = this.method.responseSerialize(response);
     this.figures.sent(message.length);
@@ -187,14 +224,13 @@ export class Call<Request = unknown, Response = unknown> {
     bytes[0] = 0;
     bytes.writeUInt32BE(message.length, 1);
     bytes.set(message, prefixBytes);
-    if (!this.stream.headersSent) this.stream.respond(responseHeaders, withTrailers);
     return bytes;
   }
 
   private close(status: Status | null, last?: Buffer): void {
     const { stream } = this;
     stream.on('wantTrailers', () => stream.sendTrailers(fieldsOf(status)));
-    stream.end(last);
+    this.writer.end(last);
     this.leave(status?.code ?? 0);
   }
 
@@ -296,13 +332,16 @@ export class GrpcServer {
   private readonly methods = new Map<string, ServedMethod & { readonly figures: CallFigures }>();
   private readonly sessions = new Set<ServerHttp2Session>();
   private readonly streamsMax: number;
+  private readonly scheduler: ResponseScheduler;
 
   /** `streamsMax`: calls at once on one connection. */
   constructor(
     methods: readonly ServedMethod[],
     figuresOf: (method: ServedMethod) => CallFigures,
     streamsMax: number,
+    scheduler = new ResponseScheduler(),
   ) {
+    this.scheduler = scheduler;
     for (const method of methods)
       this.methods.set(method.definition.path, { ...method, figures: figuresOf(method) });
     this.streamsMax = Math.min(streamsMax, 2 ** 32 - 1);
@@ -335,7 +374,7 @@ export class GrpcServer {
         415,
       );
     else if (method === undefined) refuse(stream, this.unknown(path));
-    else method.begin(new Call(stream, headers, socket, method.definition, method.figures));
+    else method.begin(new Call(stream, headers, socket, method.definition, method.figures, this.scheduler));
   }
 
   private unknown(path: string): Status {

@@ -10,13 +10,12 @@ import {
   requestFromJson,
   responseToJson,
   routeOf,
-  snapshotResponseToJson,
   streamLine,
   watchRequestFromJson,
-  watchResponseToJson,
 } from '../../api/json.ts';
 import type { SnapshotResponse } from '../../api/maintenance.ts';
-import type { ClientResponse, RequestKind } from '../../api/rpcs.ts';
+import { type ClientResponse, type RequestKind, snapshotRpc, watchRpc } from '../../api/rpcs.ts';
+import { bodyOf, rpcOf } from '../../api/wire.ts';
 import { type ByteString, fromText, hexDigits } from '../../base/bytes.ts';
 import { noNode } from '../../base/ids.ts';
 import { cleanPath } from '../../store/v2/tree.ts';
@@ -29,13 +28,17 @@ import {
   answerJson,
   answerText,
   beginStream,
+  createBodyWriter,
   type HttpPart,
   invalidArgument,
   notFound,
   percentDecoded,
   readBody,
   refuse,
+  sendMessage,
   streamError,
+  streamLineChunks,
+  whenClosed,
 } from './reply.ts';
 
 interface HttpFaceParts {
@@ -277,29 +280,34 @@ export class Gateway {
         else refuse(response, answer);
         return;
       }
-      response.setHeader('Grpc-Metadata-Content-Type', 'application/grpc');
-      const json = responseToJson(answer);
-      // In gRPC it is a stream, of which the gateway asks one thing.
-      answerJson(response, 200, kind === 'lease_keep_alive' ? streamLine(json) : json);
+      const { scheduler, unread } = this.host;
+      if (kind === 'lease_keep_alive') {
+        response.setHeader('Grpc-Metadata-Content-Type', 'application/grpc');
+        // In gRPC it is a stream, of which the gateway asks one thing.
+        answerJson(response, 200, streamLine(responseToJson(answer)));
+      } else if (unread.admit(response.req.socket, answer, (release) => whenClosed(response, release)))
+        sendMessage(scheduler, response, rpcOf(kind).response, bodyOf(answer));
+      else refuse(response, errors.tooManyRequests);
     });
   }
 
   private watch(body: string, token: ByteString | undefined, response: ServerResponse): void {
     const first = watchRequestFromJson(body);
+    const writer = createBodyWriter(this.host.scheduler, response);
     let isOpen = true;
     const watch = this.host.openWatch(
       {
         onAnswer(answer) {
           if (!isOpen) return;
           beginStream(response);
-          response.write(streamLine(watchResponseToJson(answer)), () => {
+          writer.write(answer, streamLineChunks(watchRpc.response, answer), () => {
             if (isOpen) watch.taken(1);
           });
         },
         onClosed(reason) {
           isOpen = false;
           beginStream(response);
-          response.end(streamError(errorOfReason(reason)));
+          writer.end(streamError(errorOfReason(reason)));
         },
       },
       token,
@@ -313,16 +321,17 @@ export class Gateway {
 
   private async snapshot(token: ByteString | undefined, response: ServerResponse): Promise<void> {
     const gone = new Promise<false>((resolve) => response.once('close', () => resolve(false)));
+    const writer = createBodyWriter(this.host.scheduler, response);
     const write = (piece: SnapshotResponse, sent: () => void): void => {
       beginStream(response);
-      response.write(streamLine(snapshotResponseToJson(piece)), sent);
+      writer.write(piece, streamLineChunks(snapshotRpc.response, piece), sent);
     };
     try {
       await sendSnapshot(snapshotPieces(this.host, token), write, gone);
-      response.end();
+      writer.end();
     } catch (failure) {
       const error = snapshotError(failure);
-      if (response.headersSent) response.end(streamError(error));
+      if (response.headersSent) writer.end(streamError(error));
       else refuse(response, error);
     }
   }

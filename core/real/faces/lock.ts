@@ -7,7 +7,7 @@
  */
 import type { ServerResponse } from 'node:http';
 import { errors, grpcCodes } from '../../api/errors.ts';
-import { messageFromJson, messageToJson, streamLine } from '../../api/json.ts';
+import { messageFromJson } from '../../api/json.ts';
 import { keyValue, type ResponseHeader, responseHeader } from '../../api/kv.ts';
 import type { RequestBodies, RequestKind, ResponseBodies, Rpc } from '../../api/rpcs.ts';
 import { bytes, int64, int64Id, message, type MessageSchema, optional, schemaOf } from '../../api/schema.ts';
@@ -21,7 +21,7 @@ import { errorOfReason, RequestFailure } from '../config/errors.ts';
 import type { ServedMember } from '../host/member_host.ts';
 import type { Credentials } from './grpc.ts';
 import { type Call, methodOf, served, type ServedMethod } from './grpc_server.ts';
-import { answerJson, beginStream, streamError } from './reply.ts';
+import { beginStream, createBodyWriter, sendMessage, streamError, streamLineChunks } from './reply.ts';
 
 const headerField = message(1, responseHeader);
 
@@ -202,7 +202,7 @@ function firstInLine(name: ByteString) {
 export async function observe(
   client: SessionClient,
   { name }: LeaderRequest,
-  onLeader: (leader: LeaderResponse) => void,
+  output: Pick<Call<LeaderRequest, LeaderResponse>, 'send' | 'afterQueued'>,
 ): Promise<void> {
   const prefix = `${name}/` as ByteString;
   for (let from = 0; !client.isOver;) {
@@ -215,15 +215,20 @@ export async function observe(
       );
       continue;
     }
-    onLeader({ header, kv: leader });
-    await client.watch({ key: leader.key, start_revision: from }, (answer) => {
-      for (const { type, kv } of answer.events) {
-        if (type === 'DELETE') return true;
-        leader = kv;
-        onLeader({ header: answer.header, kv });
-      }
-      return false;
-    });
+    output.send({ header, kv: leader });
+    await client.watch(
+      { key: leader.key, start_revision: from },
+      (answer) => {
+        for (const { type, kv } of answer.events) {
+          if (type === 'DELETE') return true;
+          leader = kv;
+          output.send({ header: answer.header, kv });
+        }
+        return false;
+      },
+      (then) => output.afterQueued(then),
+    );
+    await new Promise<void>((resolve) => output.afterQueued(resolve));
   }
   throw recipeFailure(errors.watchCanceled.message);
 }
@@ -384,10 +389,7 @@ export function lockMethods(host: ServedMember, credentials: Credentials): reado
         serve(async (client, request, call) => call.answer(await rpc.run(client, request))),
       ),
     ),
-    served(
-      methodOf(observeRpc, 'serverStream'),
-      serve((client, request, call) => observe(client, request, (leader) => call.send(leader))),
-    ),
+    served(methodOf(observeRpc, 'serverStream'), serve(observe)),
   ];
 }
 
@@ -427,19 +429,20 @@ export class LockGateway {
       return;
     }
     const answer = await rpc.run(client, messageFromJson(rpc.request, body));
-    response.setHeader('Grpc-Metadata-Content-Type', 'application/grpc');
-    answerJson(response, 200, messageToJson(rpc.response, answer));
+    sendMessage(this.host.scheduler, response, rpc.response, answer);
   }
 
   private async observe(client: SessionClient, body: string, response: ServerResponse): Promise<void> {
     const request = messageFromJson(observeRpc.request, body);
     beginStream(response);
+    const writer = createBodyWriter(this.host.scheduler, response);
     try {
-      await observe(client, request, (leader) => {
-        response.write(streamLine(messageToJson(observeRpc.response, leader)));
+      await observe(client, request, {
+        send: (leader) => writer.write(leader, streamLineChunks(observeRpc.response, leader)),
+        afterQueued: (then) => writer.afterQueued(then),
       });
     } catch (failure) {
-      if (!client.isOver) response.end(streamError(asFailure(failure).response));
+      if (!client.isOver) writer.end(streamError(asFailure(failure).response));
     }
   }
 }
@@ -474,11 +477,12 @@ class SessionClient {
 
   /**
    * The answers of a watch, until `take` returns true. Rejects with RequestFailure when the watch ends before, or whoever called
-   * is gone.
+   * is gone. `whenReady` applies backpressure: it delays the acknowledgement of each response.
    */
   watch(
     create: { readonly key: ByteString; readonly range_end?: ByteString; readonly start_revision: number },
     take: (answer: WatchResponse) => boolean,
+    whenReady = (then: () => void): void => then(),
   ): Promise<void> {
     return new Promise((resolve, reject) => {
       let isOpen = true;
@@ -499,7 +503,7 @@ class SessionClient {
             if (!isOpen) return;
             const isTaken = take(answer);
             if (!isTaken && !answer.canceled) {
-              opened.taken(1);
+              whenReady(() => isOpen && opened.taken(1));
               return;
             }
             leave();

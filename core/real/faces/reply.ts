@@ -1,8 +1,11 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { jsonChunks } from '../../api/chunks.ts';
 import { type ErrorResponse, grpcCodes } from '../../api/errors.ts';
-import { errorToJson, httpStatusOf } from '../../api/json.ts';
+import { errorToJson, httpStatusOf, messageToJson } from '../../api/json.ts';
+import type { MessageSchema } from '../../api/schema.ts';
 import type { ByteString } from '../../base/bytes.ts';
 import { bodiesBytesMax } from '../../limits.ts';
+import { isSmallResponse, type ResponseScheduler, ResponseWriter } from '../host/responses.ts';
 
 /** One family of paths, such as the JSON gateway. */
 export interface HttpPart {
@@ -91,6 +94,49 @@ export function beginStream(response: ServerResponse): void {
   if (response.headersSent) return;
   const type = { 'Content-Type': 'application/json', 'Grpc-Metadata-Content-Type': 'application/grpc' };
   response.writeHead(200, type);
+}
+
+/** Creates the writer of a response's body. */
+export function createBodyWriter(scheduler: ResponseScheduler, response: ServerResponse): ResponseWriter {
+  return new ResponseWriter(scheduler, response.req.socket, response);
+}
+
+/** Sends the response to a unary call of the JSON gateway. */
+export function sendMessage<T>(
+  scheduler: ResponseScheduler,
+  response: ServerResponse,
+  schema: MessageSchema<T>,
+  message: T,
+): void {
+  response.setHeader('Grpc-Metadata-Content-Type', 'application/grpc');
+  if (isSmallResponse(message)) return answerJson(response, 200, messageToJson(schema, message));
+  beginStream(response);
+  const writer = createBodyWriter(scheduler, response);
+  writer.write(message, jsonChunks(schema, message));
+  writer.end();
+}
+
+/** The incremental form of `streamLine`. */
+export function* streamLineChunks<T>(schema: MessageSchema<T>, message: T): Generator<string> {
+  yield '{"result":';
+  yield* jsonChunks(schema, message);
+  yield '}\n';
+}
+
+/** Calls `then` once, when the response has been sent or its connection has closed. */
+export function whenClosed(response: ServerResponse, then: () => void): void {
+  const { socket } = response.req;
+  if (socket.destroyed) return then();
+  // A pipelined response that is still waiting for the socket emits no 'close' if the client disconnects.
+  let isClosed = false;
+  const onClose = (): void => {
+    if (isClosed) return;
+    isClosed = true;
+    socket.off('close', onClose);
+    then();
+  };
+  response.once('close', onClose);
+  socket.setMaxListeners(0).once('close', onClose);
 }
 
 export function refuse(response: ServerResponse, error: ErrorResponse): void {

@@ -3,13 +3,15 @@
  * through the log. Its own users and roles are not served.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { estimateBytes } from '../../api/chunks.ts';
 import { type ErrorResponse, errors } from '../../api/errors.ts';
 import type { ClientRequest } from '../../api/rpcs.ts';
-import { type ByteString, emptyByteString, fromText, toBytes, toText } from '../../base/bytes.ts';
+import { type ByteString, emptyByteString, fromText, toText } from '../../base/bytes.ts';
 import { noNode } from '../../base/ids.ts';
-import { formFieldsMax, nsPerSecond } from '../../limits.ts';
+import { formFieldsMax, nsPerSecond, responseChunkBytes } from '../../limits.ts';
 import type { ClusterMember } from '../../server/state.ts';
 import {
+  clientEventChunks,
   errorJson,
   eventJson,
   isCreated,
@@ -25,7 +27,15 @@ import { cleanPath, rootPath } from '../../store/v2/tree.ts';
 import type { V2Watcher } from '../../store/v2/watchers.ts';
 import { reasonOf } from '../config/errors.ts';
 import type { ServedMember } from '../host/member_host.ts';
-import { answerJson, answerText, type HttpPart, percentDecoded, readBody } from './reply.ts';
+import { isSmallResponse } from '../host/responses.ts';
+import {
+  answerJson,
+  answerText,
+  createBodyWriter,
+  type HttpPart,
+  percentDecoded,
+  readBody,
+} from './reply.ts';
 
 export class V2Face implements HttpPart {
   private readonly host: ServedMember;
@@ -66,7 +76,15 @@ export class V2Face implements HttpPart {
 const keyMethods = ['HEAD', 'GET', 'PUT', 'POST', 'DELETE'] as const;
 /** A watch without an event ends after this time (etcd: defaultWatchTimeout). */
 const watchMsMax = 5 * 60 * 1000;
+/** Beyond this backlog, events stay in the watcher's own bounded queue, whose overflow ends the watch. */
+const watchBacklogBytesMax = 8 * 1024 * 1024;
 const prefix = fromText(keysNamespace);
+
+function* eventLineChunks(event: V2Event): Generator<Buffer | string> {
+  for (const chunk of clientEventChunks(event, prefix, responseChunkBytes))
+    yield Buffer.from(chunk, 'latin1');
+  yield '\n';
+}
 
 /** /v2/keys: reads and watches from this member's store, writes and quorum reads through the log. */
 class V2Keys {
@@ -143,8 +161,13 @@ class V2Keys {
   private answerEvent(event: V2Event, noValue: boolean, response: ServerResponse): void {
     this.raftHeaders(response, event.etcdIndex);
     const hides = noValue && event.action !== 'get' && event.action !== 'delete';
-    const json = hides ? fromText(`{"action":"${event.action}"}`) : eventJson(withoutPrefix(event, prefix));
-    answerV2(response, isCreated(event) ? 201 : 200, json);
+    const status = isCreated(event) ? 201 : 200;
+    if (hides) return answerV2(response, status, fromText(`{"action":"${event.action}"}`));
+    if (isSmallResponse(event)) return answerV2(response, status, eventJson(withoutPrefix(event, prefix)));
+    response.writeHead(status, { 'Content-Type': 'application/json' });
+    const writer = createBodyWriter(this.host.scheduler, response);
+    writer.write(event, eventLineChunks(event));
+    writer.end();
   }
 
   private watch(watcher: V2Watcher, response: ServerResponse): void {
@@ -152,6 +175,8 @@ class V2Keys {
     response.writeHead(200, { 'Content-Type': 'application/json' });
     response.flushHeaders();
     const timer = setTimeout(() => watcher.remove(), watchMsMax);
+    const writer = createBodyWriter(this.host.scheduler, response);
+    let backlogBytes = 0;
     let isOver = false;
     const end = (): void => {
       if (isOver) return;
@@ -159,14 +184,20 @@ class V2Keys {
       clearTimeout(timer);
       watcher.onReady = null;
       watcher.remove();
-      response.end();
+      writer.end();
     };
     const send = (): void => {
       if (isOver) return;
-      for (let event = watcher.take(); event !== null; event = watcher.take()) {
-        response.write(Buffer.from(toBytes(`${eventJson(withoutPrefix(event, prefix))}\n` as ByteString)));
+      while (backlogBytes < watchBacklogBytesMax) {
+        const event = watcher.take();
+        if (event === null) return watcher.isClosed ? end() : undefined;
+        const bytes = estimateBytes(event, watchBacklogBytesMax);
+        backlogBytes += bytes;
+        writer.write(event, eventLineChunks(event), () => {
+          backlogBytes -= bytes;
+          send();
+        });
       }
-      if (watcher.isClosed) end();
     };
     response.on('close', end);
     watcher.onReady = send;

@@ -8,6 +8,7 @@
  */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { getHeapStatistics } from 'node:v8';
 import { Counter, Histogram, type Registry } from 'prom-client';
 import { errors } from '../../api/errors.ts';
 import { isRaftRequest } from '../../api/raft_request.ts';
@@ -35,6 +36,7 @@ import { asMember, FewLines, placedReason, toStranger } from '../security/strang
 import { Backup } from './backup.ts';
 import { DirectoryDisk } from './disk.ts';
 import { NodeNetwork, type PeerTransport, type SnapshotReceipt, type WatchSink } from './network.ts';
+import { ResponseScheduler, UnreadResponses } from './responses.ts';
 import { clockOffsetNs, RealClock } from './ports.ts';
 
 /** Answers of a watch stream that may wait in its connection. */
@@ -77,6 +79,8 @@ export interface ServedMember extends Pick<
   | 'config'
   | 'state'
   | 'figures'
+  | 'scheduler'
+  | 'unread'
   | 'requestsWaiting'
   | 'streamsOpen'
   | 'call'
@@ -89,6 +93,8 @@ export interface ServedMember extends Pick<
 }
 
 export class MemberHost {
+  readonly scheduler = new ResponseScheduler();
+  readonly unread = new UnreadResponses(isMemoryLow);
   readonly clock: RealClock;
   readonly member: Member;
   private readonly parts: MemberHostParts;
@@ -435,7 +441,7 @@ export class InputQueue {
 const answersPerTurn = 4;
 const waitingAnswerBytesMax = 4096;
 
-/** A large answer does not wait: only its face knows whether there is room for it (faces/grpc.ts). */
+/** A large answer does not wait: only its face knows whether there is room for it (`UnreadResponses`). */
 function mayWait(response: ClientResponse): boolean {
   return isOfKeys(response) && answerBytes(response) <= waitingAnswerBytesMax;
 }
@@ -576,4 +582,10 @@ export class RequestFigures {
       } else times?.observe((performance.now() - startedMs) / 1000);
     };
   }
+}
+
+/** Whether live data and garbage together take more than half of V8's heap limit. */
+function isMemoryLow(): boolean {
+  const { used_heap_size, external_memory, heap_size_limit } = getHeapStatistics();
+  return used_heap_size + external_memory > heap_size_limit / 2;
 }

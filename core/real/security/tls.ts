@@ -3,7 +3,6 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ConnectionOptions, createSecureContext, type TlsOptions } from 'node:tls';
 import { ConfigError, reasonOf } from '../config/errors.ts';
-import { ifInstalled } from '../config/package_root.ts';
 import type { ListenUrl, TlsFiles } from '../config/serve_config.ts';
 
 /** etcd serves its own certificates for a year. */
@@ -79,9 +78,7 @@ async function makeCertificate(directory: string, urls: readonly ListenUrl[]): P
       ? ({ type: 7, ip: host } as const)
       : ({ type: 2, value: host } as const),
   );
-  const selfsigned = await ifInstalled(import('selfsigned'));
-  if (selfsigned === null)
-    throw new ConfigError('--auto-tls and --peer-auto-tls need one more package: npm install selfsigned');
+  const selfsigned = await import('selfsigned');
   const made = await selfsigned.generate([{ name: 'organizationName', value: 'etcd' }], {
     notBeforeDate: new Date(),
     notAfterDate: new Date(Date.now() + validDays * dayMs),

@@ -5,7 +5,7 @@ import {
   jsonObject,
   jsonString,
   listPieces,
-  nestedText,
+  nestedChunks,
   objectPieces,
   type Pieces,
 } from './json.ts';
@@ -95,16 +95,26 @@ export function isCreated(event: V2Event): boolean {
 
 /** The event as the v2 API and the snapshot print it. UTF-8, no line end. */
 export function eventJson(event: V2Event): ByteString {
-  return jsonObject([
-    ['action', jsonString(event.action as string as ByteString)],
-    ['node', nodeJson(event.node)],
-    ['prevNode', event.prevNode === null ? null : nodeJson(event.prevNode)],
-    ['refresh', event.refresh ? 'true' : null],
-  ]);
+  return [...nestedChunks(eventPieces(event), nodePieces, Infinity)].join('') as ByteString;
 }
 
-function nodeJson(whole: NodeView): string {
-  return nestedText(whole, nodePieces);
+/** The incremental form of `eventJson(withoutPrefix(event, prefix))`. */
+export function clientEventChunks(
+  event: V2Event,
+  prefix: ByteString,
+  chunkBytes: number,
+): Iterable<ByteString> {
+  const pieces = eventPieces({ ...event, refresh: false });
+  return nestedChunks(pieces, (node) => nodePieces(stripPrefix(node, prefix)), chunkBytes);
+}
+
+function eventPieces(event: V2Event): Pieces<NodeView> {
+  return objectPieces([
+    ['action', jsonString(event.action as string as ByteString)],
+    ['node', [event.node]],
+    ['prevNode', event.prevNode === null ? null : [event.prevNode]],
+    ['refresh', event.refresh ? 'true' : null],
+  ]);
 }
 
 function nodePieces(node: NodeView): Pieces<NodeView> {
@@ -136,9 +146,15 @@ export function withoutPrefix(event: V2Event, prefix: ByteString): V2Event {
 }
 
 function nodeWithoutPrefix(whole: NodeView, prefix: ByteString): NodeView {
-  const shorter = (node: NodeView): NodeView =>
-    node.key.startsWith(prefix) ? { ...node, key: node.key.slice(prefix.length) as ByteString } : node;
-  return viewTree(whole, shorter, ({ nodes }) => nodes);
+  return viewTree(
+    whole,
+    (node) => stripPrefix(node, prefix),
+    ({ nodes }) => nodes,
+  );
+}
+
+function stripPrefix(node: NodeView, prefix: ByteString): NodeView {
+  return node.key.startsWith(prefix) ? { ...node, key: node.key.slice(prefix.length) as ByteString } : node;
 }
 
 /** The v2 API's numbers, by the names of its documentation. */

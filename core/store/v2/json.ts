@@ -69,13 +69,30 @@ export function nestedText<Part extends object>(
   whole: Part,
   piecesOf: (part: Part) => Pieces<Part>,
 ): ByteString {
-  const texts: string[] = [];
-  const open: (string | Part)[] = [whole];
+  return [...nestedChunks([whole], piecesOf, Infinity)].join('') as ByteString;
+}
+
+/** The incremental form of `nestedText`: yields strings of about `chunkBytes`, or of one longer piece. */
+export function* nestedChunks<Part extends object>(
+  pieces: Pieces<Part>,
+  piecesOf: (part: Part) => Pieces<Part>,
+  chunkBytes: number,
+): Generator<ByteString> {
+  let texts: string[] = [];
+  let bytes = 0;
+  const open = pieces.toReversed();
   for (let next = open.pop(); next !== undefined; next = open.pop()) {
-    if (typeof next === 'string') texts.push(next);
-    else for (const piece of piecesOf(next).toReversed()) open.push(piece);
+    if (typeof next !== 'string') {
+      for (const piece of piecesOf(next).toReversed()) open.push(piece);
+      continue;
+    }
+    texts.push(next);
+    if ((bytes += next.length) < chunkBytes) continue;
+    yield texts.join('') as ByteString;
+    texts = [];
+    bytes = 0;
   }
-  return texts.join('') as ByteString;
+  yield texts.join('') as ByteString;
 }
 
 /** As `jsonObject`, with parts in its fields. */

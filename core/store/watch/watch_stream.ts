@@ -247,12 +247,22 @@ export class WatchStream implements WatcherOutput {
     const { source } = this.host;
     const events = response.events.map((event) => {
       if (isCreation(event)) return event;
-      const before = source.pairAt(event.kv.key, event.kv.mod_revision - 1);
-      return before === undefined ? event : { type: event.type, kv: event.kv, prev_kv: before };
+      const revision = event.kv.mod_revision - 1;
+      if (revision < source.compactRevision) return event;
+      const known = eventsWithPrevious.get(event);
+      if (known !== undefined) return known;
+      const before = source.pairAt(event.kv.key, revision);
+      if (before === undefined) return event;
+      const complete = { type: event.type, kv: event.kv, prev_kv: before };
+      eventsWithPrevious.set(event, complete);
+      return complete;
     });
     return { ...response, events };
   }
 }
+
+/** Watchers that share an event also share its previous value, so the backend decodes it only once. */
+const eventsWithPrevious = new WeakMap<Event, Event>();
 
 /** An answer that waits for the connection. With a watcher, it may need work when it is sent. */
 interface Queued {

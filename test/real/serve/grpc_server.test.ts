@@ -156,7 +156,8 @@ describe('a call', () => {
         call.onEnded = resolve;
         stream.close(code);
       });
-      expect([call.isOpen, call.answer('c')]).toEqual([false, 0]);
+      expect(call.isOpen).toBe(false);
+      expect(() => call.answer('c')).not.toThrow();
     },
   );
 

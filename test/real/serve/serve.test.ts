@@ -1,15 +1,16 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client, credentials } from '@grpc/grpc-js';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import type { SnapshotResponse } from '../../../core/api/maintenance.ts';
-import { revisionHeader, type Rpc, rpcs, snapshotRpc } from '../../../core/api/rpcs.ts';
+import { type Rpc, rpcs, snapshotRpc } from '../../../core/api/rpcs.ts';
 import { encodeMessage } from '../../../core/api/wire.ts';
 import { fromText } from '../../../core/base/bytes.ts';
-import { pairsPerTurn, unreadBytesMax } from '../../../core/limits.ts';
+import { unreadBytesMax } from '../../../core/limits.ts';
 import { memberMethods } from '../../../core/real/faces/grpc.ts';
 import { type Call, methodOf } from '../../../core/real/faces/grpc_server.ts';
 import * as lockMessages from '../../../core/real/faces/lock.ts';
+import { UnreadResponses } from '../../../core/real/host/responses.ts';
 import type { LeaseId } from '../../../core/store/mvcc/revision.ts';
 import { GrpcSession } from '../../etcd_grpc.ts';
 import { scratchDirectory } from '../../etcd_process.ts';
@@ -93,26 +94,6 @@ describe('a served member', () => {
     await Promise.all(answers).finally(() => clock.mockRestore());
     expect(givenAfterTurn).toBeGreaterThan(100);
     expect(givenAfterTurn).toBeLessThan(110);
-  });
-
-  it('writes a long list in another turn than it was read in', async () => {
-    const { host } = detcd.served;
-    const steps = new Set<string>();
-    const kv = { create_revision: 1, mod_revision: 1, version: 1, value: fromText('v'), lease: 0n };
-    const seen = {
-      ...kv,
-      get key() {
-        return steps.add('written') && fromText('k');
-      },
-    };
-    const kvs = Array.from({ length: pairsPerTurn + 1 }, () => seen);
-    const asked = vi.spyOn(host, 'call').mockImplementation((_request, _token, answer) => {
-      answer({ kind: 'range', range: { header: revisionHeader(1), kvs, more: false, count: kvs.length } });
-      steps.add('read');
-    });
-    const { kvs: told } = await call(client, rpcs.range, { key: fromText('k') });
-    asked.mockRestore();
-    expect([told.length, ...steps]).toEqual([kvs.length, 'read', 'written']);
   });
 
   it('tells errors with etcd’s codes and texts', async () => {
@@ -249,11 +230,11 @@ describe('an entry that can not be applied', () => {
 });
 
 describe('a client that does not read its answers', () => {
-  it.each([1000, pairsPerTurn + 1])('gets no more lists of %i pairs than there is room for', (count) => {
-    vi.useFakeTimers();
-    onTestFinished(() => void vi.useRealTimers());
-    const kvs = Array.from({ length: count }, () => ({ key: 'k', value: 'v'.repeat(100) }));
+  it('gets no more lists than there is room for', () => {
+    const kv = { key: 'k', value: 'v'.repeat(unreadBytesMax / 1024) };
+    const kvs = Array.from({ length: 1000 }, () => kv);
     const host = {
+      unread: new UnreadResponses(),
       call: (_request: unknown, _token: unknown, answer: (response: unknown) => void) =>
         answer({ kind: 'range', range: { kvs } }),
     };
@@ -264,14 +245,14 @@ describe('a client that does not read its answers', () => {
       const asking = {
         socket,
         headers: {},
-        answer: () => told.push('answer') && unreadBytesMax,
+        isOpen: true,
+        answer: () => told.push('answer'),
         end: ({ message }: Error) => told.push(message),
         whenFlushed: () => undefined,
       } as unknown as Call;
       range?.begin(asking);
       asking.onRequest({ key: 'k' });
     }
-    vi.runAllTimers();
     const refused = 'etcdserver: too many requests';
     expect(told).toEqual(['answer', 'answer', refused, refused]);
   });

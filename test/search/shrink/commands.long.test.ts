@@ -1,15 +1,22 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { gunzipSync } from 'node:zlib';
+import { gunzipSync, gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { findScenario } from '../../../scenarios/catalogue.ts';
+import { runScenario } from '../../../sim/etcd/run.ts';
+import type { Scenario } from '../../../sim/etcd/scenario.ts';
 import { decodeRunFile, encodeRunFile } from '../../../sim/trace/codec.ts';
 import { detcdHere } from '../../cli/run_here.ts';
+import { withStoredFaults } from '../../fault_schedules.ts';
 
 let folder = '';
 beforeAll(() => {
   folder = mkdtempSync(join(tmpdir(), 'detcd-shrink-'));
-  detcdHere('run', 'power-failure', '--seed', '34', ...small, ...bug, '--out', join(folder, 'red'));
+  const scenario = findScenario('power-failure') as Scenario;
+  const sizes = { members: 3, clients: 2, durationMs: 3000 };
+  const request = withStoredFaults({ scenario, seed: '34', ...sizes, bugs: ['respond-before-fsync'] });
+  writeFileSync(join(folder, 'failing.detcd'), gzipSync(encodeRunFile(runScenario(request))));
 });
 afterAll(() => rmSync(folder, { recursive: true }));
 
@@ -22,7 +29,7 @@ function read(path: string) {
 
 describe('detcd shrink', () => {
   it('makes a trace smaller, says what is left, and writes a file that replays', () => {
-    const red = join(folder, 'red', 'trace.detcd');
+    const red = join(folder, 'failing.detcd');
     const out = join(folder, 'small');
     const shrunk = detcdHere('shrink', red, '--time', '6s', '--out', out);
     expect(shrunk).toMatchObject({ code: 0, err: '' });
@@ -38,7 +45,7 @@ describe('detcd shrink', () => {
   });
 
   it('takes a scenario and a seed, and prints JSON', () => {
-    const args = ['shrink', 'power-failure', '--seed', '34', ...small, ...bug];
+    const args = ['shrink', 'recorded-majority-crash', '--seed', '14', '--duration', '14s', ...bug];
     const { code, out } = detcdHere(...args, '--time', '1s', '--no-out', '--json');
     expect(code).toBe(0);
     const told = JSON.parse(out) as {
@@ -47,14 +54,14 @@ describe('detcd shrink', () => {
       violation: { check: string };
       files: null;
     };
-    expect(told.before).toEqual({ members: 3, clients: 2, durationMs: 3000, interventions: 13 });
+    expect(told.before).toEqual({ members: 5, clients: 5, durationMs: 14_000, interventions: 37 });
     expect(told.violation.check).toBe('linearizability');
     expect(told.files).toBe(null);
   });
 
   it('finds the same in one thread and in three', { timeout: 1_200_000 }, () => {
     const shrunk = (jobs: string) => {
-      const args = ['shrink', 'power-failure', '--seed', '34', ...small, ...bug, '--time', '20m'];
+      const args = ['shrink', join(folder, 'failing.detcd'), '--time', '20m'];
       const { code, out } = detcdHere(...args, '--no-out', '--json', '--jobs', jobs);
       expect(code).toBe(0);
       return JSON.parse(out) as { tried: number; accepted: number; info: { digest: string } };
@@ -119,7 +126,7 @@ describe('detcd fork', () => {
 
 describe('a list that was written by hand', () => {
   it('is refused in a sentence if it names a member that is not there', () => {
-    const { info, trace } = read(join(folder, 'red', 'trace.detcd'));
+    const { info, trace } = read(join(folder, 'failing.detcd'));
     const interventions = [{ atNs: 5, kind: 'pause', member: 4 } as const, ...info.interventions];
     const path = join(folder, 'written.detcd');
     writeFileSync(path, encodeRunFile({ info: { ...info, interventions }, trace }));

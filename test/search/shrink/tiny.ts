@@ -12,10 +12,13 @@ export const tiny: Scenario = {
   *nemesis(story) {
     for (const member of story.members) story.slowDisk(member, { syncMinMs: 8, syncMeanMs: 20 });
     yield* story.untilLeader();
-    for (let round = 0; round < 2; round++) {
-      yield* story.sleepBetween(150, 300);
+    for (const [healthyMs, isolatedMs] of [
+      [300, 66],
+      [257, 62],
+    ] as const) {
+      yield* story.sleep(healthyMs);
       story.isolate(3);
-      yield* story.sleepBetween(50, 100);
+      yield* story.sleep(isolatedMs);
       story.heal();
       for (const member of story.members) story.crash(member, 'drop');
       yield* story.sleep(30);

@@ -7,14 +7,15 @@ import { forkedList, ForkError, forkRun, type Rest, Timeline } from '../../../si
 import { encodeRunFile } from '../../../sim/trace/codec.ts';
 import { eventsOfKind, firstDifference } from '../../../sim/trace/trace.ts';
 import { tiny } from '../shrink/tiny.ts';
+import { withStoredFaults } from '../../fault_schedules.ts';
 
 const request: RunRequest = { scenario: crashStorm, seed: '5', members: 3, clients: 2, durationMs: 3000 };
 const whole = runScenario(request);
 const recorded = whole.info.interventions;
 const asList: RunRequest = { ...request, interventions: recorded };
 
-function straightRun(atNs: number) {
-  const run = openRun(request);
+function straightRun(atNs: number, of = request) {
+  const run = openRun(of);
   run.runUntil(atNs);
   return run.cluster.world.trace;
 }
@@ -108,7 +109,8 @@ describe('seeking', () => {
   });
 
   it('has one copy of what the worlds have in common, which no fork writes into', () => {
-    const timeline = filled(5);
+    const stored = withStoredFaults(request);
+    const timeline = filled(5, stored);
     const written = (atNs: number) => timeline.seek(atNs).run.cluster;
     const late = written(2900 * nsPerMs);
     const early = written(1000 * nsPerMs);
@@ -116,9 +118,9 @@ describe('seeking', () => {
     expect(early.history.calls.length).toBeGreaterThan(10);
     expect(early.history.calls[0]).toBe(late.history.calls[0]);
     const fork = { atNs: 1100 * nsPerMs, rest: 'nothing', interventions: [] } as const;
-    const { trace } = timeline.fork(fork, recorded).close();
+    const { trace } = timeline.fork(fork, stored.interventions).close();
     expect(trace.kinds).not.toBe(late.world.trace.kinds);
-    const after = straightRun(2900 * nsPerMs);
+    const after = straightRun(2900 * nsPerMs, stored);
     expect(firstDifference(trace, after)).toBeLessThan(after.length);
     // Row for row, not by the digest that each world rolls on by itself.
     const file = { info: whole.info, trace: written(2900 * nsPerMs).world.trace };

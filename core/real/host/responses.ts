@@ -1,0 +1,200 @@
+/**
+ * Sends large responses without starving other clients. Each gRPC call and HTTP response has a
+ * `ResponseWriter`, which encodes only as fast as its client reads. A member's writers share one
+ * `ResponseScheduler`, which bounds their total work per event loop turn.
+ *
+ * Work is counted in bytes, never in time, because simulated members run this code too.
+ */
+import type { Writable } from 'node:stream';
+import { estimateBytes } from '../../api/chunks.ts';
+import type { SuccessResponse } from '../../api/rpcs.ts';
+import {
+  allUnreadBytesMax,
+  responseBytesPerTurn,
+  responseChunkBytes,
+  smallResponseBytes,
+  unreadBytesMax,
+} from '../../limits.ts';
+import { answerBytes, isOfKeys } from '../../server/apply_kv.ts';
+import { toStranger } from '../security/strangers.ts';
+
+/** Bytes or UTF-8 text to send. A number reports work, in bytes, that produced no output. */
+export type Chunk = Uint8Array | string | number;
+
+/** Whether a message is cheap enough to encode at once, bypassing the scheduler. */
+export function isSmallResponse(message: unknown): boolean {
+  return estimateBytes(message, smallResponseBytes) <= smallResponseBytes;
+}
+
+/** Encodes about `bytesMax` bytes and reports them to `ResponseScheduler.charge`. */
+type EncodeStep = (bytesMax: number) => void;
+
+/** Shares the event loop between connections, round-robin. */
+export class ResponseScheduler {
+  /** Steps by connection. The first connection is served next. No list is empty. */
+  private readonly waiting = new Map<object, EncodeStep[]>();
+  /** Work since the scheduler last yielded. It may span several turns, which saves a timer per turn. */
+  private spentBytes = 0;
+  private isScheduled = false;
+
+  /** Runs `step` now if the budget allows, or else in a later turn. */
+  run(connection: object, step: EncodeStep): void {
+    if (!this.isScheduled && this.spentBytes < responseBytesPerTurn)
+      return step(responseBytesPerTurn - this.spentBytes);
+    const steps = this.waiting.get(connection);
+    if (steps === undefined) this.waiting.set(connection, [step]);
+    else steps.push(step);
+    if (!this.isScheduled) setImmediate(() => this.runTurn());
+    this.isScheduled = true;
+  }
+
+  charge(bytes: number): void {
+    this.spentBytes += bytes;
+  }
+
+  private runTurn(): void {
+    this.spentBytes = 0;
+    for (const [connection, steps] of this.waiting) {
+      if (this.spentBytes >= responseBytesPerTurn) break;
+      const share = Math.max(
+        responseChunkBytes,
+        (responseBytesPerTurn - this.spentBytes) / this.waiting.size,
+      );
+      const step = steps.shift() as EncodeStep;
+      this.waiting.delete(connection);
+      if (steps.length > 0) this.waiting.set(connection, steps);
+      step(share);
+    }
+    this.isScheduled = this.waiting.size > 0;
+    if (this.isScheduled) setImmediate(() => this.runTurn());
+  }
+}
+
+/** The fixed cost of producing a chunk, however short it is. */
+const chunkCostBytes = 64;
+
+/** Writes messages to one stream, in order. Stops encoding when the stream closes. */
+export class ResponseWriter {
+  private readonly scheduler: ResponseScheduler;
+  private readonly connection: object;
+  private readonly stream: Writable;
+  private readonly queue: { readonly chunks: Iterator<Chunk>; readonly sent: (() => void) | undefined }[] =
+    [];
+  /** A step is scheduled, or the stream has not yet accepted the last step's output. */
+  private isBusy = false;
+  /** Doubles with each write, so that little is buffered for a client that never reads. */
+  private stepBytes = responseChunkBytes;
+  /** An exception closes this writer's connection only. */
+  private readonly step: EncodeStep = toStranger((bytesMax) => this.encode(bytesMax));
+
+  constructor(scheduler: ResponseScheduler, connection: object, stream: Writable) {
+    this.scheduler = scheduler;
+    this.connection = connection;
+    this.stream = stream;
+  }
+
+  /**
+   * Sends `chunks`, the lazy encoding of `message`. Calls `sent` once the connection has accepted all of
+   * it. If the stream closes first, `sent` may never be called.
+   */
+  write(message: unknown, chunks: Iterable<Chunk>, sent?: () => void): void {
+    if (this.isClosed) return;
+    if (!this.isBusy && !this.stream.writableNeedDrain && isSmallResponse(message)) {
+      this.stream.write(concatenate([...chunks]), sent);
+      return;
+    }
+    this.queue.push({ chunks: chunks[Symbol.iterator](), sent });
+    if (!this.isBusy) this.resume();
+  }
+
+  /** Calls `then` once all earlier messages have been handed to the stream, unless it closes first. */
+  afterQueued(then: () => void): void {
+    if (this.queue.length === 0) then();
+    else this.write(null, [], then);
+  }
+
+  /** Ends the stream after all earlier messages and `last`. */
+  end(last?: Uint8Array | string): void {
+    this.afterQueued(() => this.stream.end(last));
+  }
+
+  private get isClosed(): boolean {
+    return this.stream.destroyed || this.stream.writableEnded;
+  }
+
+  private resume(): void {
+    this.isBusy = this.queue.length > 0;
+    if (this.isBusy) this.scheduler.run(this.connection, this.step);
+  }
+
+  private encode(bytesMax: number): void {
+    if (this.isClosed) this.queue.length = 0;
+    const output: Chunk[] = [];
+    let bytes = 0;
+    let finishedCount = 0;
+    while (bytes < Math.min(bytesMax, this.stepBytes)) {
+      const next = this.queue[finishedCount]?.chunks.next();
+      if (next === undefined) break;
+      if (next.done === true) finishedCount++;
+      else {
+        output.push(next.value);
+        bytes += chunkCostBytes + (typeof next.value === 'number' ? next.value : next.value.length);
+      }
+    }
+    this.scheduler.charge(bytes);
+    const finished = this.queue.splice(0, finishedCount);
+    const onWritten = (error?: Error | null): void => {
+      if (error) return;
+      for (const { sent } of finished) sent?.();
+      this.resume();
+    };
+    const data = concatenate(output);
+    if (data.length === 0) return onWritten();
+    this.stepBytes = Math.min(2 * this.stepBytes, responseBytesPerTurn);
+    this.stream.write(data, onWritten);
+  }
+}
+
+function concatenate(chunks: readonly Chunk[]): Uint8Array | string {
+  const data = chunks.filter((chunk) => typeof chunk !== 'number');
+  if (data.every((chunk) => typeof chunk === 'string')) return data.join('');
+  if (data.length === 1) return data[0] as Uint8Array;
+  return Buffer.concat(data.map((chunk) => (typeof chunk === 'string' ? Buffer.from(chunk) : chunk)));
+}
+
+/** Responses up to this size are always admitted, so a client can still write while it reads a long list. */
+const uncountedBytes = 64 * 1024;
+
+/** Bounds the memory held by large unary responses that their clients have not read yet. */
+export class UnreadResponses {
+  private totalBytes = 0;
+  private readonly byConnection = new Map<object, number>();
+  private readonly isMemoryLow: () => boolean;
+
+  /**
+   * Responses often share their values with the store's cache, so their size overstates what they hold. A
+   * connection's first large response is therefore refused only if `isMemoryLow` (default: never).
+   */
+  constructor(isMemoryLow = (): boolean => false) {
+    this.isMemoryLow = isMemoryLow;
+  }
+
+  /** Returns false if there is no room. Otherwise counts the response until `whenSent` calls back. */
+  admit(connection: object, response: SuccessResponse, whenSent: (release: () => void) => void): boolean {
+    const bytes = isOfKeys(response) ? answerBytes(response) : estimateBytes(response, Infinity);
+    if (bytes <= uncountedBytes) return true;
+    const own = this.byConnection.get(connection) ?? 0;
+    if (own > unreadBytesMax) return false;
+    if (this.totalBytes > allUnreadBytesMax && (own > 0 || this.isMemoryLow())) return false;
+    this.add(connection, bytes);
+    whenSent(() => this.add(connection, -bytes));
+    return true;
+  }
+
+  private add(connection: object, bytes: number): void {
+    this.totalBytes += bytes;
+    const own = (this.byConnection.get(connection) ?? 0) + bytes;
+    if (own === 0) this.byConnection.delete(connection);
+    else this.byConnection.set(connection, own);
+  }
+}

@@ -1,0 +1,253 @@
+/**
+ * Scenarios that replay a stored fault schedule, for the docs, the lessons and the viewer's start page. Changes
+ * to the random nemesis or the triggered faults do not affect them. The seed still selects message delays and
+ * client operations.
+ *
+ * To add one, copy `interventions` and `options.knobs` from the output of `detcd run --json`.
+ */
+import { nsPerMs } from '../../core/limits.ts';
+import type { Scenario } from '../../sim/etcd/scenario.ts';
+import type { Intervention } from '../../sim/faults/intervention.ts';
+import type { Knobs } from '../../sim/trace/run_info.ts';
+
+interface Recording {
+  readonly name: string;
+  /** The random scenario that was recorded. It supplies the workload and the checks. */
+  readonly source: string;
+  readonly knobs?: Knobs;
+  readonly faults: readonly Intervention[];
+}
+
+/** Builds a scenario for each recording. Throws if a recording's source is not in `sources`. */
+export function recordedScenarios(sources: readonly Scenario[]): Scenario[] {
+  return recordings.map(({ name, source, knobs = {}, faults }) => {
+    const original = sources.find((scenario) => scenario.name === source);
+    if (original === undefined) throw new Error(`${name}: unknown source scenario ${source}`);
+    return {
+      ...original,
+      name,
+      seedPrefix: source,
+      membersMin: original.members,
+      knobs,
+      strikes: false,
+      *nemesis(story) {
+        let nowNs = 0;
+        for (const { atNs, ...fault } of faults) {
+          if (atNs > nowNs) yield* story.sleep((atNs - nowNs) / nsPerMs);
+          nowNs = atNs;
+          story.intervene(fault);
+        }
+      },
+    };
+  });
+}
+
+const recordings: readonly Recording[] = [
+  // Recorded with --seed 34 --bug local-reads.
+  {
+    name: 'recorded-leader-isolated',
+    source: 'leader-isolated',
+    faults: [
+      { atNs: 2_749_445_691, kind: 'cut', from: [2], to: [6, 7, 8, 9, 10] },
+      { atNs: 3_117_445_691, kind: 'mend', from: [2], to: [6, 7, 8, 9, 10] },
+      { atNs: 4_638_000_000, kind: 'note', text: 'cutting off the leader n3' },
+      { atNs: 4_638_000_000, kind: 'cut', from: [3], to: [1, 2, 4, 5] },
+      { atNs: 4_638_000_000, kind: 'cut', from: [1, 2, 4, 5], to: [3] },
+      { atNs: 5_723_000_000, kind: 'goal', goal: 'a new leader was elected while the old one was cut off' },
+      { atNs: 6_273_340_959, kind: 'cut', from: [2], to: [1, 3, 4, 5] },
+      { atNs: 6_273_340_959, kind: 'cut', from: [1, 3, 4, 5], to: [2] },
+      { atNs: 6_273_340_959, kind: 'flood', member: 2, count: 100 },
+      { atNs: 7_558_340_959, kind: 'flood', member: 5, count: 20 },
+      { atNs: 7_558_340_959, kind: 'mend', from: [2], to: [1, 3, 4, 5] },
+      { atNs: 7_558_340_959, kind: 'mend', from: [1, 3, 4, 5], to: [2] },
+      { atNs: 7_558_340_959, kind: 'cut', from: [1, 3, 4, 5], to: [2], only: ['MsgApp'] },
+      { atNs: 7_757_340_959, kind: 'crash', member: 5, mode: 'keep' },
+      { atNs: 7_757_340_959, kind: 'mend', from: [1, 2, 3, 4, 5], to: [1, 2, 3, 4, 5] },
+      { atNs: 8_153_000_000, kind: 'heal' },
+      {
+        atNs: 9_218_000_000,
+        kind: 'goal',
+        goal: 'the old leader stepped down once it heard of the new term',
+      },
+      { atNs: 9_839_340_959, kind: 'restart', member: 5 },
+      { atNs: 11_147_000_000, kind: 'note', text: 'cutting off the leader n1' },
+      { atNs: 11_147_000_000, kind: 'cut', from: [1], to: [2, 3, 4, 5] },
+      { atNs: 11_147_000_000, kind: 'cut', from: [2, 3, 4, 5], to: [1] },
+      { atNs: 13_366_000_000, kind: 'heal' },
+      { atNs: 15_756_000_000, kind: 'note', text: 'cutting off the leader n5' },
+      { atNs: 15_756_000_000, kind: 'cut', from: [5], to: [1, 2, 3, 4] },
+      { atNs: 15_756_000_000, kind: 'cut', from: [1, 2, 3, 4], to: [5] },
+      { atNs: 18_360_000_000, kind: 'heal' },
+      { atNs: 21_128_000_000, kind: 'note', text: 'cutting off the leader n2' },
+      { atNs: 21_128_000_000, kind: 'cut', from: [2], to: [1, 3, 4, 5] },
+      { atNs: 21_128_000_000, kind: 'cut', from: [1, 3, 4, 5], to: [2] },
+      { atNs: 23_130_000_000, kind: 'heal' },
+      { atNs: 25_949_000_000, kind: 'note', text: 'cutting off the leader n3' },
+      { atNs: 25_949_000_000, kind: 'cut', from: [3], to: [1, 2, 4, 5] },
+      { atNs: 25_949_000_000, kind: 'cut', from: [1, 2, 4, 5], to: [3] },
+      { atNs: 28_730_000_000, kind: 'heal' },
+    ],
+  },
+  // Recorded with --seed 14 --bug respond-before-fsync.
+  {
+    name: 'recorded-majority-crash',
+    source: 'majority-crash',
+    knobs: {
+      inflightMessagesMax: 16,
+      catchUpEntries: 5,
+      releaseDelayAfterSnapshotMs: 0,
+      walPreallocationBytes: 8000,
+      walFilesKept: 2,
+      snapshotFilesKept: 1,
+      purgeIntervalMs: 100,
+      pageBytes: 2048,
+      pairCacheBytesMax: 0,
+      compactionBatchLimit: 50,
+      corruptCheckMs: 5000,
+      leaseRevokesPendingMax: 3,
+      watchControlSlots: 4,
+      watchersPerSync: 5,
+      watchBatchRevisionsMax: 1,
+      watchSyncIntervalMs: 10,
+      watchResponseBytesMax: 2000,
+    },
+    faults: [
+      { atNs: 0, kind: 'disk', member: 1, syncMinNs: 2_000_000, syncMeanNs: 12_000_000, lyingSync: false },
+      { atNs: 0, kind: 'disk', member: 2, syncMinNs: 2_000_000, syncMeanNs: 12_000_000, lyingSync: false },
+      { atNs: 0, kind: 'disk', member: 3, syncMinNs: 2_000_000, syncMeanNs: 12_000_000, lyingSync: false },
+      { atNs: 0, kind: 'disk', member: 4, syncMinNs: 2_000_000, syncMeanNs: 12_000_000, lyingSync: false },
+      { atNs: 0, kind: 'disk', member: 5, syncMinNs: 2_000_000, syncMeanNs: 12_000_000, lyingSync: false },
+      { atNs: 1_637_919_500, kind: 'cut', from: [2], to: [1, 3, 4, 5] },
+      { atNs: 1_637_919_500, kind: 'cut', from: [1, 3, 4, 5], to: [2] },
+      { atNs: 1_637_919_500, kind: 'admin', via: 3, request: 'moveLeader', member: 2 },
+      { atNs: 2_638_919_500, kind: 'admin', via: 3, request: 'moveLeader', member: 2 },
+      { atNs: 2_711_209_487, kind: 'stop', member: 3 },
+      { atNs: 2_864_209_487, kind: 'restart', member: 3 },
+      { atNs: 3_660_919_500, kind: 'admin', via: 3, request: 'moveLeader', member: 2 },
+      { atNs: 4_050_000_000, kind: 'hold', from: [5], to: [1, 4] },
+      { atNs: 4_382_000_000, kind: 'crash', member: 5, mode: 'tear' },
+      { atNs: 4_382_000_000, kind: 'crash', member: 3, mode: 'tear' },
+      { atNs: 4_382_000_000, kind: 'crash', member: 2, mode: 'tear' },
+      { atNs: 4_382_000_000, kind: 'heal' },
+      { atNs: 4_746_919_500, kind: 'mend', from: [2], to: [1, 3, 4, 5] },
+      { atNs: 4_746_919_500, kind: 'mend', from: [1, 3, 4, 5], to: [2] },
+      { atNs: 5_320_000_000, kind: 'restart', member: 3 },
+      { atNs: 5_593_000_000, kind: 'restart', member: 5 },
+      { atNs: 5_758_000_000, kind: 'restart', member: 2 },
+      { atNs: 8_705_000_000, kind: 'hold', from: [1], to: [3, 5] },
+      { atNs: 9_044_000_000, kind: 'crash', member: 1, mode: 'drop' },
+      { atNs: 9_044_000_000, kind: 'crash', member: 2, mode: 'drop' },
+      { atNs: 9_044_000_000, kind: 'crash', member: 4, mode: 'drop' },
+      { atNs: 9_044_000_000, kind: 'heal' },
+      { atNs: 10_353_000_000, kind: 'restart', member: 4 },
+      { atNs: 10_408_000_000, kind: 'restart', member: 1 },
+      { atNs: 10_548_000_000, kind: 'restart', member: 2 },
+      { atNs: 11_050_787_733, kind: 'crash', member: 5, mode: 'keep', closes: true },
+      { atNs: 11_264_787_733, kind: 'restart', member: 5 },
+      { atNs: 12_661_000_000, kind: 'hold', from: [4], to: [2, 3] },
+      { atNs: 13_175_000_000, kind: 'crash', member: 4, mode: 'random' },
+      { atNs: 13_175_000_000, kind: 'crash', member: 1, mode: 'random' },
+      { atNs: 13_175_000_000, kind: 'crash', member: 5, mode: 'random' },
+      { atNs: 13_175_000_000, kind: 'heal' },
+    ],
+  },
+  // Recorded with --seed 5.
+  {
+    name: 'recorded-v2-watches',
+    source: 'v2-watches',
+    faults: [
+      { atNs: 1_319_965_742, kind: 'stop', member: 3 },
+      { atNs: 1_429_965_742, kind: 'restart', member: 3 },
+      { atNs: 2_266_000_000, kind: 'cut', from: [2], to: [1, 3] },
+      { atNs: 2_266_000_000, kind: 'cut', from: [1, 3], to: [2] },
+      { atNs: 2_367_077_666, kind: 'cut', from: [1], to: [2, 3] },
+      { atNs: 2_367_077_666, kind: 'cut', from: [2, 3], to: [1] },
+      { atNs: 2_840_310_572, kind: 'cut', from: [3], to: [1, 2] },
+      { atNs: 2_840_310_572, kind: 'cut', from: [1, 2], to: [3] },
+      { atNs: 4_372_000_000, kind: 'heal' },
+      { atNs: 4_621_077_666, kind: 'crash', member: 1, mode: 'drop' },
+      { atNs: 4_621_077_666, kind: 'crash', member: 2, mode: 'drop' },
+      { atNs: 4_621_077_666, kind: 'crash', member: 3, mode: 'drop' },
+      { atNs: 4_621_077_666, kind: 'mend', from: [1], to: [2, 3] },
+      { atNs: 4_621_077_666, kind: 'mend', from: [2, 3], to: [1] },
+      { atNs: 4_621_077_666, kind: 'restart', member: 1 },
+      { atNs: 4_640_077_666, kind: 'restart', member: 2 },
+      { atNs: 5_752_310_572, kind: 'flood', member: 1, count: 250 },
+      { atNs: 5_913_077_666, kind: 'restart', member: 3 },
+      { atNs: 6_078_310_572, kind: 'mend', from: [3], to: [1, 2] },
+      { atNs: 6_078_310_572, kind: 'mend', from: [1, 2], to: [3] },
+      { atNs: 7_169_000_000, kind: 'crash', member: 1, mode: 'random' },
+      { atNs: 8_794_000_000, kind: 'restart', member: 1 },
+      { atNs: 11_269_000_000, kind: 'crash', member: 3, mode: 'random' },
+      { atNs: 11_760_000_000, kind: 'restart', member: 3 },
+      { atNs: 13_495_000_000, kind: 'crash', member: 2, mode: 'random' },
+      { atNs: 14_965_000_000, kind: 'restart', member: 2 },
+    ],
+  },
+  // Recorded with --seed 1.
+  {
+    name: 'recorded-swim-death',
+    source: 'swim-death',
+    faults: [
+      {
+        atNs: 0,
+        kind: 'links',
+        lossPer10k: 500,
+        duplicatePer10k: 0,
+        reorderPer10k: 500,
+        delayMinNs: 200_000,
+        delayMeanNs: 800_000,
+      },
+      { atNs: 6_773_000_000, kind: 'crash', member: 1, mode: 'random' },
+      { atNs: 66_773_000_000, kind: 'restart', member: 1 },
+      { atNs: 72_166_000_000, kind: 'crash', member: 4, mode: 'random' },
+    ],
+  },
+  // Recorded with --seed 1.
+  {
+    name: 'recorded-multiraft-coordinators',
+    source: 'multiraft-coordinators',
+    faults: [
+      { atNs: 224_000_000, kind: 'crash', member: 8, mode: 'random' },
+      { atNs: 324_000_000, kind: 'restart', member: 8 },
+      { atNs: 918_000_000, kind: 'crash', member: 8, mode: 'random' },
+      { atNs: 1_018_000_000, kind: 'restart', member: 8 },
+      { atNs: 1_129_000_000, kind: 'crash', member: 9, mode: 'random' },
+      { atNs: 1_229_000_000, kind: 'restart', member: 9 },
+      { atNs: 1_742_000_000, kind: 'crash', member: 7, mode: 'random' },
+      { atNs: 1_842_000_000, kind: 'restart', member: 7 },
+      { atNs: 2_256_000_000, kind: 'pause', member: 10 },
+      { atNs: 2_821_000_000, kind: 'resume', member: 10 },
+      { atNs: 3_279_000_000, kind: 'crash', member: 9, mode: 'random' },
+      { atNs: 3_379_000_000, kind: 'restart', member: 9 },
+      { atNs: 3_849_000_000, kind: 'pause', member: 10 },
+      { atNs: 4_154_000_000, kind: 'resume', member: 10 },
+      { atNs: 4_740_000_000, kind: 'pause', member: 10 },
+      { atNs: 5_332_000_000, kind: 'resume', member: 10 },
+      { atNs: 5_676_000_000, kind: 'crash', member: 8, mode: 'random' },
+      { atNs: 5_776_000_000, kind: 'restart', member: 8 },
+      { atNs: 6_072_000_000, kind: 'pause', member: 7 },
+      { atNs: 6_432_000_000, kind: 'resume', member: 7 },
+      { atNs: 6_844_000_000, kind: 'pause', member: 10 },
+      { atNs: 7_543_000_000, kind: 'resume', member: 10 },
+      { atNs: 7_868_000_000, kind: 'crash', member: 9, mode: 'random' },
+      { atNs: 7_968_000_000, kind: 'restart', member: 9 },
+      { atNs: 8_389_000_000, kind: 'crash', member: 7, mode: 'random' },
+      { atNs: 8_489_000_000, kind: 'restart', member: 7 },
+      { atNs: 8_613_000_000, kind: 'crash', member: 9, mode: 'random' },
+      { atNs: 8_713_000_000, kind: 'restart', member: 9 },
+      { atNs: 8_900_000_000, kind: 'pause', member: 7 },
+      { atNs: 9_423_000_000, kind: 'resume', member: 7 },
+      { atNs: 9_546_000_000, kind: 'pause', member: 8 },
+      { atNs: 9_890_000_000, kind: 'resume', member: 8 },
+      { atNs: 10_097_000_000, kind: 'crash', member: 10, mode: 'random' },
+      { atNs: 10_197_000_000, kind: 'restart', member: 10 },
+      { atNs: 10_770_000_000, kind: 'crash', member: 8, mode: 'random' },
+      { atNs: 10_870_000_000, kind: 'restart', member: 8 },
+      { atNs: 11_211_000_000, kind: 'crash', member: 10, mode: 'random' },
+      { atNs: 11_311_000_000, kind: 'restart', member: 10 },
+      { atNs: 11_818_000_000, kind: 'crash', member: 9, mode: 'random' },
+      { atNs: 11_918_000_000, kind: 'restart', member: 9 },
+    ],
+  },
+];

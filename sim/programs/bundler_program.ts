@@ -1,0 +1,188 @@
+/**
+ * Turns a program's TypeScript and ES modules into one function body, which runs again at each process start.
+ * Built-in and CommonJS modules stay outside. modules.ts loads them as Node would, so that a `require` with a
+ * computed name works.
+ */
+import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import { createRequire, isBuiltin } from 'node:module';
+import { dirname, isAbsolute, join } from 'node:path';
+import type * as Babel from '@babel/parser';
+import type { Node, Program } from '@babel/types';
+import type { BuildOptions, ImportKind, Loader, PluginBuild } from 'esbuild-wasm';
+import { isCommonJs } from './bundler.ts';
+
+// An `import` would first scan the whole parser for its export names.
+const { parse } = createRequire(import.meta.url)('@babel/parser') as typeof Babel;
+const quoted = JSON.stringify;
+
+/** Keeps a generated module out of the source map. esbuild ignores an empty map, so this maps an unused line. */
+const unusedLineMap = btoa(quoted({ version: 3, sources: ['generated'], mappings: ';;;;AAAA' }));
+const unmapped = `\n//# sourceMappingURL=data:application/json;base64,${unusedLineMap}`;
+
+/** Returns esbuild's options for the program `file`. The build adds each ES module it finds to `imported`. */
+export function programOptions(
+  file: string,
+  loaded: ReadonlySet<string>,
+  imported: Set<string>,
+): BuildOptions {
+  return {
+    stdin: {
+      contents: `import * as all from ${quoted(file)}; __detcd.main(all);${unmapped}`,
+      resolveDir: dirname(file),
+    },
+    platform: 'neutral',
+    conditions: ['node'],
+    mainFields: ['main'],
+    // Keep every side effect. `treeShaking: false` would run a module's CommonJS imports after its ES imports.
+    ignoreAnnotations: true,
+    keepNames: true,
+    // Reserves the function header's line in the source map.
+    banner: { js: '//' },
+    plugins: [{ name: 'detcd', setup: (build) => addHooks(build, file, loaded, imported) }],
+  };
+}
+
+function addHooks(
+  build: PluginBuild,
+  file: string,
+  loaded: ReadonlySet<string>,
+  imported: Set<string>,
+): void {
+  const namespace = 'outside';
+  const filter = /^/;
+  build.onResolve({ filter }, async ({ path: name, importer, kind, resolveDir, pluginData }) => {
+    if (pluginData === 'nested' || name === file || name === importer) return null;
+    if (isBuiltin(name)) return { path: `${name}.cjs`, namespace };
+    const found = await resolveImport(build, name, kind, resolveDir);
+    if (found === null) {
+      // A missing optional module fails at run time, where the program can catch the error.
+      if (kind !== 'import-statement') return { path: `${name}.cjs`, namespace };
+      const problem = name.startsWith('.') ? 'is not there' : 'is not installed';
+      return { errors: [{ text: `imports "${name}", which ${problem}` }] };
+    }
+    if (!isAbsolute(found)) return null;
+    const isModule = !isCommonJs(found);
+    if (isModule) imported.add(found);
+    // esbuild applies tsconfig.json and a package's `type` only to paths that it resolves itself.
+    return isModule && !loaded.has(found) ? null : { path: `${found}.cjs`, namespace };
+  });
+  build.onLoad({ filter, namespace }, ({ path }) => ({
+    contents: `module.exports = __detcd.load(${quoted(path.slice(0, -'.cjs'.length))});${unmapped}`,
+  }));
+  build.onLoad({ filter, namespace: 'file' }, ({ path }) => {
+    const text = readFileSync(path, 'utf8');
+    const loader = (/\.[cm]?(tsx?|jsx)$/.exec(path)?.[1] ?? 'js') as Loader;
+    const program = parseModule(text, loader);
+    return { contents: program === null ? text : linkModule(text, path, program), loader };
+  });
+}
+
+/** Returns the real path of an import, or null if it does not exist. */
+async function resolveImport(
+  build: PluginBuild,
+  name: string,
+  kind: ImportKind,
+  resolveDir: string,
+): Promise<string | null> {
+  // `build.resolve` reads every parent directory again on each call, so the common cases avoid it.
+  if (/^\.\.?\//.test(name)) {
+    const exact = join(resolveDir, name);
+    const source = exact.replace(/(?:\.js)?$/, '.ts');
+    const path = [exact, `${exact}.tsx`, source].find((each) => existsSync(each) && statSync(each).isFile());
+    if (path !== undefined) return realpathSync(path);
+  }
+  const { errors, path } = await build.resolve(name, { kind, resolveDir, pluginData: 'nested' });
+  return errors.length > 0 ? null : path;
+}
+
+/** Returns null on a syntax error, which esbuild then reports. */
+function parseModule(text: string, loader: Loader): Program | null {
+  for (const decorators of ['decorators-legacy', 'decorators'] as const) {
+    const plugins: Babel.ParserPlugin[] = [decorators, 'decoratorAutoAccessors'];
+    if (loader.startsWith('ts')) plugins.push('typescript');
+    if (loader.endsWith('x')) plugins.push('jsx');
+    try {
+      return parse(text, {
+        sourceType: 'module',
+        errorRecovery: true,
+        attachComment: false,
+        createImportExpressions: true,
+        plugins,
+      }).program;
+    } catch {
+      // Neither decorator syntax includes the other.
+    }
+  }
+  return null;
+}
+
+/** Gives a module its own `import.meta` and makes it register its exports. Line numbers are preserved. */
+function linkModule(text: string, id: string, program: Program): string {
+  let code = text.replace(/^#!/, '//');
+  const put = (at: number, word: string): unknown =>
+    (code = code.slice(0, at) + word + code.slice(at + word.length));
+  const computedRequires: number[] = [];
+  const nodes: Node[] = [program];
+  for (const node of nodes) {
+    const [start, end] = [node.start ?? 0, node.end ?? 0];
+    if (node.type === 'MetaProperty' && node.meta.name === 'import') put(start, 'import_meta');
+    else if (node.type === 'ImportExpression' && node.source.type !== 'StringLiteral') put(start, '__load');
+    else if (node.type === 'BinaryExpression' && /^require\.main ===? module$/.test(text.slice(start, end)))
+      put(start, 'import_meta.main'.padEnd(end - start));
+    else if (isComputedRequire(node)) computedRequires.push(start + 'require'.length);
+    else if (node.type === 'ImportDeclaration') {
+      // esbuild rejects `assert { type: 'json' }` on a module that stays outside, but accepts `with`.
+      const at = text.slice(start, end).search(/\bassert\s*\{/);
+      if (at >= 0) put(start + at, 'with  ');
+    }
+    for (const child of Object.values(node).flat()) if (isNode(child)) nodes.push(child);
+  }
+  // esbuild would bundle every file that the name could match. It leaves an optional call alone.
+  for (const at of computedRequires.toSorted((a, b) => b - a))
+    code = `${code.slice(0, at)}?.${code.slice(at)}`;
+  const names = ['dirname', 'filename']
+    .filter(
+      (name) =>
+        text.includes(`__${name}`) && !new RegExp(`(?:const|let|var|import)\\b[^=;\\n]*__${name}`).test(text),
+    )
+    .map((name) => `, __${name} = import_meta.${name}`);
+  const place =
+    code === text && names.length === 0
+      ? ''
+      : `var import_meta = __detcd.meta(${quoted(id)}), __load = import_meta.load${names.join('')};`;
+  const exports =
+    program.body.some(({ type }) => /^(?:Ex|Im)port/.test(type)) &&
+    !/\bmodule\.exports\b|^export =/m.test(text);
+  return (
+    place +
+    (exports ? `import * as __self from ${quoted(id)}; __detcd.give(${quoted(id)}, __self);` : '') +
+    code
+  );
+}
+
+function isNode(value: unknown): value is Node {
+  return typeof value === 'object' && value !== null && 'type' in value;
+}
+
+function isComputedRequire(node: Node): boolean {
+  return (
+    node.type === 'CallExpression' &&
+    node.callee.type === 'Identifier' &&
+    node.callee.name === 'require' &&
+    node.arguments[0]?.type !== 'StringLiteral'
+  );
+}
+
+/** Adapts esbuild's output for modules.ts. The patterns depend on the pinned version of esbuild. */
+export function toFunctionBody(code: string): string {
+  return (
+    code
+      .replace(/^\/\/\n/, '')
+      // esbuild treats every outside module as CommonJS, including ES modules that are already loaded.
+      .replace(/^var __toESM = \((\w+).*?=>/m, '$& __detcd.isEsm($1) ? $1 :')
+      // Wrappers are named after real paths, which would reach the digest through logged stack traces.
+      .replace(/^(var \S+ = __(?:commonJS|esm)\(\{\n +(?:async )?)".*"(?=\()/gm, '$1""')
+      // A lazy module must not await its own `__self` import: that would deadlock an import cycle.
+      .replace(/^(var (\S+) = __esm\(\{\n.*\n(?: +"use strict";\n)?) +await \2\(\);/gm, '$1')
+  );
+}
