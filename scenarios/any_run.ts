@@ -1,10 +1,10 @@
 /** Runs whatever a scenario is about: a cluster of etcd, or machines with a program of anybody's. Who runs scenarios comes through here. */
-import { etcd, type OpenRun, type RunRequest, runScenario as runEtcd } from '../sim/etcd/run.ts';
+import { etcd, type OpenRun, type RunRequest, runScenario as runEtcd } from '../sim/services/etcd/run.ts';
 import type { RunSizes } from '../sim/faults/fault.ts';
 import { StoryError } from '../sim/faults/story.ts';
 import type { AnyRun, System } from '../sim/run/run.ts';
-import type { SystemScenario } from '../sim/system/port.ts';
-import { ownSystem } from '../sim/system/run.ts';
+import type { SystemScenario } from '../sim/runtimes/callback/port.ts';
+import { ownSystem } from '../sim/runtimes/callback/run.ts';
 import type { RunFile } from '../sim/trace/codec.ts';
 
 /** A scenario file may have either; commands that only pass a scenario on need not know which. */
@@ -12,7 +12,7 @@ export function isOwnSystem(scenario: object): boolean {
   return systemOf(scenario) !== null;
 }
 
-/** Null: etcd. Node programs bring theirs along, for no browser could load it (sim/programs/host.ts). */
+/** Null: etcd. Node programs bring theirs along, for no browser could load it (sim/runtimes/node/host.ts). */
 function systemOf({
   program,
   system,

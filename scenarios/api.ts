@@ -18,7 +18,7 @@ export type {
   SometimesGoal,
   Workload,
   WorkloadClient,
-} from '../sim/etcd/scenario.ts';
+} from '../sim/services/etcd/scenario.ts';
 export type { ClientNote, Observed, ScenarioCheck } from '../sim/run/scenario.ts';
 export type { Story } from '../sim/faults/story.ts';
 export type { RandomStream } from '../sim/world/random.ts';

@@ -1,10 +1,10 @@
-import type { Scenario } from '../sim/etcd/scenario.ts';
+import type { Scenario } from '../sim/services/etcd/scenario.ts';
 import { plantedBugs } from './bugs/registry.ts';
 import { emptyCluster, lessonScenarios } from './lessons/lessons.ts';
 import { recordedScenarios } from './lessons/recorded.ts';
-import { catalogue } from './stories/index.ts';
-import { comparingLessons } from './systems/failover.ts';
-import { systemStories } from './systems/index.ts';
+import { catalogue } from './etcd/index.ts';
+import { comparingLessons } from './models/failover.ts';
+import { systemStories } from './models/index.ts';
 
 export { catalogue };
 

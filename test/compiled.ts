@@ -11,12 +11,12 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 function resolveId(name: string, importer = root): string | null {
   if (!name.startsWith('.') || !name.endsWith('.ts')) return null;
   const path = relative(root, resolve(importer, '..', name)).replaceAll(sep, '/');
-  return /^(?:core|sim|scenarios)\//.test(path) ? resolve(root, 'dist', path.replace(/\.ts$/, '.js')) : null;
+  return /^(?:core|sim|scenarios|cli)\//.test(path) ? resolve(root, 'dist', path.replace(/\.ts$/, '.js')) : null;
 }
 
 export function withCompiled(config: ViteUserConfig): ViteUserConfig {
   if (process.env['DETCD_COMPILED'] !== '1') return config;
-  const external = [/\/dist\/(?:core|sim|scenarios)\//];
+  const external = [/\/dist\/(?:core|sim|scenarios|cli)\//];
   return {
     ...config,
     plugins: [{ name: 'compiled', enforce: 'pre', resolveId }],

@@ -4,7 +4,7 @@
  */
 import { appendFileSync, readFileSync } from 'node:fs';
 import { runScenario } from '../scenarios/any_run.ts';
-import type { RunRequest } from '../sim/etcd/run.ts';
+import type { RunRequest } from '../sim/services/etcd/run.ts';
 
 const file = new URL('testdata/fault_schedules.jsonl', import.meta.url);
 

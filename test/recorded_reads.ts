@@ -1,6 +1,6 @@
 import { fromText } from '../core/base/bytes.ts';
 import type { KeyValue } from '../core/store/mvcc/revision.ts';
-import type { RecordedCall } from '../sim/etcd/call_history.ts';
+import type { RecordedCall } from '../sim/services/etcd/call_history.ts';
 
 /** What a read showed first; undefined: nothing, or it is no read. */
 export function firstRead({ outcome }: RecordedCall): KeyValue | undefined {

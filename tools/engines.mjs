@@ -67,7 +67,7 @@ export function differences(found, pinned) {
 }
 
 export function pinnedDigests() {
-  return JSON.parse(readFileSync(join(root, 'test/cluster/testdata/digests.json'), 'utf8'));
+  return JSON.parse(readFileSync(join(root, 'test/etcd/testdata/digests.json'), 'utf8'));
 }
 
 function main(folder) {

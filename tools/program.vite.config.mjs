@@ -9,27 +9,27 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 const at = (path) => `${root}${path}`;
 
 const program = {
-  main: at('scenarios/cli/main.ts'),
-  swarm_thread: at('scenarios/cli/swarm_thread.ts'),
-  shrink_thread: at('scenarios/cli/shrink_thread.ts'),
-  watchdog_thread: at('scenarios/cli/watchdog_thread.ts'),
-  program_thread: at('scenarios/cli/program_thread.ts'),
-  bundler: at('sim/programs/bundler_main.ts'),
-  programs: at('sim/programs/api.ts'),
-  hash_thread: at('core/real/security/hash_thread.ts'),
+  main: at('cli/main.ts'),
+  swarm_thread: at('sim/api/swarm_thread.ts'),
+  shrink_thread: at('sim/api/shrink_thread.ts'),
+  watchdog_thread: at('sim/api/watchdog_thread.ts'),
+  program_thread: at('sim/api/program_thread.ts'),
+  bundler: at('sim/runtimes/node/bundler_main.ts'),
+  programs: at('sim/runtimes/node/api.ts'),
+  hash_thread: at('core/serve/security/hash_thread.ts'),
   scenario: at('scenarios/api.ts'),
-  system: at('sim/system/api.ts'),
-  checkers: at('scenarios/cli/checkers.ts'),
-  vitest: at('scenarios/cli/vitest.ts'),
-  library: at('scenarios/cli/library.ts'),
+  system: at('sim/runtimes/callback/api.ts'),
+  checkers: at('sim/api/checkers.ts'),
+  vitest: at('cli/vitest.ts'),
+  library: at('cli/library.ts'),
 };
 
 /** What `detcd list` shows, worked out from the compiled stories: the list alone loads in a tenth of their time. */
 const listedScenarios = {
   name: 'listed-scenarios',
   async load(id) {
-    if (!id.endsWith('/scenarios/cli/listed_scenarios.ts')) return null;
-    const { listedScenarios: listed } = await import(at('dist/scenarios/cli/listed_scenarios.js'));
+    if (!id.endsWith('/cli/listed_scenarios.ts')) return null;
+    const { listedScenarios: listed } = await import(at('dist/cli/listed_scenarios.js'));
     return `export const listedScenarios = ${JSON.stringify(listed)};`;
   },
 };
@@ -72,7 +72,7 @@ const requireOnlyInNode = {
       : null,
 };
 
-/** Copies the protocol definition that core/real/faces/reflection.ts loads at run time. */
+/** Copies the protocol definition that core/serve/endpoints/reflection.ts loads at run time. */
 const reflectionProto = {
   name: 'reflection-proto',
   generateBundle() {
@@ -117,7 +117,7 @@ export default defineConfig(({ mode }) => ({
             // What only a few commands need is loaded with them.
             {
               name: 'simulator',
-              test: /\/(core\/(?!real\/)|sim\/(?!programs\/))/,
+              test: /\/(core\/(?!serve\/)|sim\/(?!api\/|runtimes\/node\/|services\/(?:redis|etcd\/gateway)\/))/,
               priority: 1,
               minShareCount: 7,
             },

@@ -46,7 +46,7 @@ export const bin = (name) =>
 export const shell = process.platform === 'win32';
 
 /** What is built for users: these projects and all that they refer to, which is everything but the tests. */
-export const product = ['scenarios/cli', 'viz/worker'];
+export const product = ['cli', 'viz/worker'];
 
 /** Compiles the TypeScript to dist/, all of it or the given projects; incremental, so nothing to do costs well under a second. */
 export function compile(projects = []) {
@@ -57,7 +57,7 @@ export function compile(projects = []) {
 /** Bundles the command line to dist/program, and the page to dist/viz, each if something that it is made of has changed. */
 export function bundle() {
   const shared = ['core', 'sim', 'scenarios', 'package-lock.json'];
-  bundleTo('program', 'tools/program.vite.config.mjs', shared);
+  bundleTo('program', 'tools/program.vite.config.mjs', ['cli', ...shared]);
   copyTypes();
   bundleTo('viz', 'viz/vite.config.ts', ['viz', ...shared]);
 }

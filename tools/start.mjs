@@ -3,7 +3,7 @@ import { bundle, compile, install, requireNode, root, run } from './setup.mjs';
 
 requireNode();
 install();
-compile(['scenarios/cli']);
+compile(['cli']);
 bundle();
 const given = process.argv.slice(2);
 const names = given.length > 0 && !given[0].startsWith('-');

@@ -1,8 +1,8 @@
-// The list of the catalogue: a story is one file in scenarios/stories, and its line in index.ts there is written by every build.
+// The list of the catalogue: a story is one file in scenarios/etcd, and its line in index.ts there is written by every build.
 import { readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
-const folder = fileURLToPath(new URL('../scenarios/stories/', import.meta.url));
+const folder = fileURLToPath(new URL('../scenarios/etcd/', import.meta.url));
 const index = `${folder}index.ts`;
 
 /** File and exported name of every story. */
@@ -23,7 +23,7 @@ export function storyIndex() {
   const place = ({ name }) => (listed.includes(name) ? listed.indexOf(name) : listed.length);
   const inOrder = found.toSorted((a, b) => place(a) - place(b));
   return [
-    "import type { Scenario } from '../../sim/etcd/scenario.ts';",
+    "import type { Scenario } from '../../sim/services/etcd/scenario.ts';",
     ...found.map(({ file, name }) => `import { ${name} } from './${file}';`),
     '',
     '/** In the order in which `detcd` lists them. A build adds new files; the order is yours. */',
@@ -32,8 +32,8 @@ export function storyIndex() {
     '];',
     '',
     '/**',
-    ' * Every scenario that `detcd` knows. Their seeds draw bounds of members and clients, too (sim/etcd/knobs.ts), and beside each story faults',
-    ' * follow what its members do (sim/etcd/strikes.ts), unless it says that it promises too much for that: `strikes: false`.',
+    ' * Every scenario that `detcd` knows. Their seeds draw bounds of members and clients, too (sim/services/etcd/knobs.ts), and beside each story faults',
+    ' * follow what its members do (sim/services/etcd/strikes.ts), unless it says that it promises too much for that: `strikes: false`.',
     ' */',
     'export const catalogue: readonly Scenario[] = stories.map((story) => {',
     "  return { knobs: 'drawn', strikes: true, ...story };",

@@ -3,7 +3,7 @@ import { bundle, compile, install, requireNode, root, run } from './setup.mjs';
 
 requireNode();
 install();
-compile(['scenarios/cli']);
+compile(['cli']);
 bundle();
 // See test/compiled.ts.
 process.env.DETCD_COMPILED = '1';

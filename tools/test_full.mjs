@@ -10,7 +10,7 @@ if (!/^\d{1,9}$/.test(seed))
 
 const parts = {
   unit: 'npm test',
-  node24: 'npx --yes -p node@24 npm test -- test/programs test/cli test/real check_command',
+  node24: 'npx --yes -p node@24 npm test -- test/runtimes/node test/cli test/serve check_command',
   lint: 'npm run build && npm run lint',
   oracle: 'npm run test:oracle',
   browser: 'npm run test:browser',

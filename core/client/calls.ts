@@ -396,8 +396,8 @@ export type Caller =
   | { readonly kind: 'client' };
 
 /**
- * What a client needs of the world: a simulation's network, clock and randomness (sim/etcd), or gRPC and the machine's own
- * (core/real/ctl/client.ts).
+ * What a client needs of the world: a simulation's network, clock and randomness (sim/services/etcd), or gRPC and the machine's own
+ * (cli/ctl/client.ts).
  */
 export interface ClientPorts {
   readonly clock: Pick<Clock, 'nowNs' | 'armTimer'>;

@@ -2,8 +2,8 @@
 import type { TxnRequest } from '../../core/api/kv.ts';
 import type { ClientRequest } from '../../core/api/rpcs.ts';
 import { bytes, endOfKeys, text } from '../../core/client/keys.ts';
-import type { Attempt, PermissionChange } from '../../sim/checkers/recipes/permissions.ts';
-import type { WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { Attempt, PermissionChange } from '../../sim/services/etcd/checkers/recipes/permissions.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Story } from '../../sim/faults/story.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { judgeAuth } from '../workloads/auth.ts';

@@ -1,5 +1,5 @@
 import type { SwarmRun } from '../../sim/search/swarm.ts';
-import { catalogue } from '../stories/index.ts';
+import { catalogue } from '../etcd/index.ts';
 import type { BugScript, PlantedBug } from './planted_bug.ts';
 
 /** What chance needed to find a planted bug, without its script. */

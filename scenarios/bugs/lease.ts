@@ -1,6 +1,6 @@
 /** Bugs of leases: they end too early, never, or in another order on each member. */
 import { bytes } from '../../core/client/keys.ts';
-import type { WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { handOverMs, judgeHandOvers, letOneEnd, outlivedMs } from '../workloads/lease_handovers.ts';
 import { judgeLeases } from '../workloads/lease_holders.ts';

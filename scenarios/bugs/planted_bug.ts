@@ -1,5 +1,5 @@
 import type { BugId } from '../../core/bugs.ts';
-import type { Scenario } from '../../sim/etcd/scenario.ts';
+import type { Scenario } from '../../sim/services/etcd/scenario.ts';
 
 /**
  * A bug that somebody really had, or could have had: what people are to know of it, and the script that shows it. Its switch is in

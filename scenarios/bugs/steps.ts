@@ -1,7 +1,7 @@
 /** Steps that several scripts of planted bugs share. */
 import { nodeId } from '../../core/base/ids.ts';
 import { bytes } from '../../core/client/keys.ts';
-import type { Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Story } from '../../sim/faults/story.ts';
 import type { Script } from '../../sim/world/script.ts';
 

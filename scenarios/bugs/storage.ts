@@ -1,6 +1,6 @@
 /** Bugs of apply and of the database: what is saved together, what a restart finds, what every member must do alike. */
 import { bytes, prefixRange } from '../../core/client/keys.ts';
-import type { WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { disarmAlarms } from '../workloads/space.ts';
 import type { PlantedBug } from './planted_bug.ts';

@@ -1,7 +1,7 @@
 /** Bugs of the log on the disk: what a power failure may leave of it, and in which order things become durable. */
 import { nodeId } from '../../core/base/ids.ts';
 import { bytes } from '../../core/client/keys.ts';
-import type { Scenario, WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { Scenario, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import type { PlantedBug } from './planted_bug.ts';
 import { pickFollower, putNew, restartWhenEnded, servingMs, untilMs, writer } from './steps.ts';

@@ -1,6 +1,6 @@
 /** Bugs of watches, and of compactions and restarts that take events from them. */
 import { bytes } from '../../core/client/keys.ts';
-import type { Scenario, Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { Scenario, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Story } from '../../sim/faults/story.ts';
 import type { Script } from '../../sim/world/script.ts';
 import type { PlantedBug } from './planted_bug.ts';

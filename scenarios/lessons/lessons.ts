@@ -2,7 +2,7 @@
 import { nodeId } from '../../core/base/ids.ts';
 import { bytes, endOfKeys, prefixRange } from '../../core/client/keys.ts';
 import { nsPerMs } from '../../core/limits.ts';
-import type { Scenario, Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { Scenario, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Story } from '../../sim/faults/story.ts';
 import type { LinkParameters } from '../../sim/world/network.ts';
 import type { Script } from '../../sim/world/script.ts';

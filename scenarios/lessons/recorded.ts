@@ -6,7 +6,7 @@
  * To add one, copy `interventions` and `options.knobs` from the output of `detcd run --json`.
  */
 import { nsPerMs } from '../../core/limits.ts';
-import type { Scenario } from '../../sim/etcd/scenario.ts';
+import type { Scenario } from '../../sim/services/etcd/scenario.ts';
 import type { Intervention } from '../../sim/faults/intervention.ts';
 import type { Knobs } from '../../sim/trace/run_info.ts';
 

@@ -2,7 +2,7 @@
  * For stories without faults: clients that write down what they waited for too long, and the check that nothing was.
  */
 import { nsPerMs } from '../../core/limits.ts';
-import type { CallResult, Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { CallResult, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 

@@ -12,9 +12,9 @@ import {
   type Attempt,
   checkAuthWindows,
   type PermissionChange,
-} from '../../sim/checkers/recipes/permissions.ts';
-import { anyClientRequest } from '../../sim/etcd/any_request.ts';
-import type { Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
+} from '../../sim/services/etcd/checkers/recipes/permissions.ts';
+import { anyClientRequest } from '../../sim/services/etcd/any_request.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { authKinds } from './any_calls.ts';
@@ -72,7 +72,7 @@ const rootsAlone: readonly ClientRequest[] = [
 
 /**
  * The first client is root and gives and takes permissions; the others try what they may, and what they may not. Root also changes other users and
- * roles in any way that there is. What comes of that is judged as in every history (sim/checkers/auth.ts).
+ * roles in any way that there is. What comes of that is judged as in every history (sim/services/etcd/checkers/auth.ts).
  */
 export function authChurn(options: Partial<AuthChurnOptions> = {}): Workload {
   const { trespass = false, quietMs = 0 } = options;

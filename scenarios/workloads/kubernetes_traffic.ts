@@ -3,7 +3,7 @@
  * writes only if the object is still what was read.
  */
 import { bytes, prefixRange, text } from '../../core/client/keys.ts';
-import type { Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { pickWeighted, Traffic, trafficDefaults, type TrafficOptions, type Weights } from './traffic.ts';
 

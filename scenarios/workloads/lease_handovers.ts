@@ -3,7 +3,7 @@
  * says how much, and the checks hold every lease to it.
  */
 import { bytes, prefixRange } from '../../core/client/keys.ts';
-import type { Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 

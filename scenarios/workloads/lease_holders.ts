@@ -5,7 +5,7 @@
 import type { LeaseKeeper } from '../../core/client/api.ts';
 import { bytes } from '../../core/client/keys.ts';
 import type { LeaseId } from '../../core/store/mvcc/revision.ts';
-import type { Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 

@@ -4,7 +4,7 @@
 import type { RequestOp } from '../../core/api/kv.ts';
 import { bytes, prefixRange, text } from '../../core/client/keys.ts';
 import type { KeyValue, LeaseId } from '../../core/store/mvcc/revision.ts';
-import type { Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { counted } from './recipes.ts';

@@ -4,7 +4,7 @@
  */
 import type { EtcdClient, Outcome, Task } from '../../core/client/api.ts';
 import type { RecipeViolation } from '../../sim/checkers/recipes/recipe.ts';
-import type { Scenario, WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { Scenario, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import { type Story, usualDisk } from '../../sim/faults/story.ts';
 import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';

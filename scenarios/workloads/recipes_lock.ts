@@ -12,8 +12,8 @@ import {
   type ExclusionReport,
   type Hold,
   type Use,
-} from '../../sim/checkers/recipes/exclusion.ts';
-import type { Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
+} from '../../sim/services/etcd/checkers/recipes/exclusion.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { checkOf, counted, Topic } from './recipes.ts';

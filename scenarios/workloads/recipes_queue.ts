@@ -6,7 +6,7 @@ import type { EtcdClient } from '../../core/client/api.ts';
 import { bytes, text } from '../../core/client/keys.ts';
 import { PriorityQueue, Queue } from '../../core/client/recipes/queue.ts';
 import { checkPriorities, checkQueue, type PriorityOperation } from '../../sim/checkers/recipes/queues.ts';
-import type { Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { checkOf, counted, type Noted, Topic } from './recipes.ts';

@@ -1,7 +1,7 @@
 /**
  * The plain workload: clients read, write, swap and delete a handful of keys, which are judged one by one.
  */
-import type { Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { amongAnyCalls } from './any_calls.ts';
 import { KeyPicker, Pace, trafficDefaults, type TrafficOptions } from './traffic.ts';

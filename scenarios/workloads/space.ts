@@ -1,5 +1,5 @@
 /** A database that is full (etcd: NOSPACE): what writers hear, and the last thing that a person does after making room. */
-import type { WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 

@@ -5,7 +5,7 @@
 import { assert } from '../../core/base/assert.ts';
 import type { EtcdClient } from '../../core/client/api.ts';
 import { nsPerMs } from '../../core/limits.ts';
-import type { SometimesGoal, Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { SometimesGoal, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { RandomStream } from '../../sim/world/random.ts';
 import type { Script } from '../../sim/world/script.ts';
 

@@ -3,7 +3,7 @@
  * `judgeUndisturbed` allows none. For stories in which no member is harmed: else a call may wait for an election.
  */
 import { nsPerMs } from '../../core/limits.ts';
-import type { CallResult, Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { CallResult, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { type RegistersOptions, registers } from './registers.ts';

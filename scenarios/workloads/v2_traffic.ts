@@ -1,9 +1,9 @@
 /**
  * Programs beside the members, which write, compare and read a few nodes by the v2 API. All answers must be those of one order.
  */
-import type { V2Operation, V2Request } from '../../sim/checkers/v2/operation.ts';
-import { checkV2, v2Guarantee } from '../../sim/checkers/v2/store.ts';
-import type { Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { V2Operation, V2Request } from '../../sim/services/etcd/checkers/v2/operation.ts';
+import { checkV2, v2Guarantee } from '../../sim/services/etcd/checkers/v2/store.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { pickWeighted, type Weights } from './traffic.ts';

@@ -2,12 +2,12 @@
  * Clients that follow a node by the v2 API: ask for the index behind the last they heard of, and read and go on where that is cleared.
  * `judgeV2Watches` holds what they heard against the answers to all operations.
  */
-import { type V2WatchGuarantee, v2WatchGuarantees } from '../../sim/checkers/v2/evidence.ts';
-import type { V2Operation, V2Watch, V2WatchEvent } from '../../sim/checkers/v2/operation.ts';
-import { v2Guarantee } from '../../sim/checkers/v2/store.ts';
-import { checkV2History, type V2HistoryReport } from '../../sim/checkers/v2/watches.ts';
-import type { Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
-import { type OpenV2Watch, type V2WatchAsked, v2WatchTopics } from '../../sim/etcd/v2.ts';
+import { type V2WatchGuarantee, v2WatchGuarantees } from '../../sim/services/etcd/checkers/v2/evidence.ts';
+import type { V2Operation, V2Watch, V2WatchEvent } from '../../sim/services/etcd/checkers/v2/operation.ts';
+import { v2Guarantee } from '../../sim/services/etcd/checkers/v2/store.ts';
+import { checkV2History, type V2HistoryReport } from '../../sim/services/etcd/checkers/v2/watches.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import { type OpenV2Watch, type V2WatchAsked, v2WatchTopics } from '../../sim/services/etcd/v2.ts';
 import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { firstOf, halvingsMax, historyOf } from './v2_traffic.ts';

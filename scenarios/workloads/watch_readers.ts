@@ -4,7 +4,7 @@
 import type { ByteString } from '../../core/base/bytes.ts';
 import type { WatchAnswer, WatchHandle } from '../../core/client/api.ts';
 import { bytes } from '../../core/client/keys.ts';
-import type { Workload, WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 
 export interface WatchReaderOptions {

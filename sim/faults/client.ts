@@ -227,7 +227,7 @@ const hostile = fault('hostile', {
   asAdmin: optional(boolean),
 })({
   needsEtcd: true,
-  does: 'a client sends requests, at once and without waiting, most of them hostile: what the API can carry and nobody sane would send (`sim/etcd/any_request.ts`). They are numbered, and a number is the same request in every run. `asAdmin`: also those by which an administrator may stop a cluster',
+  does: 'a client sends requests, at once and without waiting, most of them hostile: what the API can carry and nobody sane would send (`sim/services/etcd/any_request.ts`). They are numbered, and a number is the same request in every run. `asAdmin`: also those by which an administrator may stop a cluster',
   permits: (world, action) => !world.client(action.client).isGone,
   act: (world, { client, first, count, asAdmin = false }, cause) =>
     world.client(client).sendHostile(first, count, asAdmin, cause),

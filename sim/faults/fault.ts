@@ -207,7 +207,7 @@ export const aClient: Field<number> = {
   moved: (value, { clients }) => (clients === null ? value : clients.get(value)),
 };
 
-// --- what faults act on: a system's world gives it (sim/etcd)
+// --- what faults act on: a system's world gives it (sim/services/etcd)
 
 export interface FaultWorld {
   readonly nowNs: number;

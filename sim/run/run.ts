@@ -1,5 +1,5 @@
 /**
- * A run, whatever system lives in its world. This is the seam between what looks for failures (sim/search) and what runs (sim/etcd today): a
+ * A run, whatever system lives in its world. This is the seam between what looks for failures (sim/search) and what runs (sim/services/etcd today): a
  * search asks a `System` to run a request to its end, or to open it, go on bit by bit, and look.
  *
  * The same request gives the same file, byte for byte, and an open run has the same events in the same order as a closed one. Everything that

@@ -47,7 +47,7 @@ export interface RunOptions {
   readonly programs?: true;
 }
 
-/** Bounds that are not the standard ones, by the names that a system gives them (sim/etcd/knobs.ts). */
+/** Bounds that are not the standard ones, by the names that a system gives them (sim/services/etcd/knobs.ts). */
 export type Knobs = Readonly<Record<string, number>>;
 
 /** What is left of one client's load. A client that is not named does everything. */

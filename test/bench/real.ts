@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util';
 import { Client, credentials } from '@grpc/grpc-js';
 import { rpcs } from '../../core/api/rpcs.ts';
 import { type ByteString, fromText } from '../../core/base/bytes.ts';
-import { methodOf } from '../../core/real/faces/grpc_server.ts';
+import { methodOf } from '../../core/serve/endpoints/grpc_server.ts';
 import { freePort } from '../free_port.ts';
 
 interface Figures {

@@ -1,6 +1,6 @@
 import { nsPerMs } from '../../core/limits.ts';
-import { etcd } from '../../sim/etcd/run.ts';
-import type { Scenario } from '../../sim/etcd/scenario.ts';
+import { etcd } from '../../sim/services/etcd/run.ts';
+import type { Scenario } from '../../sim/services/etcd/scenario.ts';
 import { Timeline } from '../../sim/search/timeline.ts';
 import { cpuSecondsOf, type Figure } from './measure.ts';
 

@@ -2,7 +2,7 @@
 import { execSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
-import { packageRoot } from '../../core/real/config/package_root.ts';
+import { packageRoot } from '../../core/serve/config/package_root.ts';
 import type { Figure } from './measure.ts';
 
 const viewer = new URL('dist/viz/', packageRoot);

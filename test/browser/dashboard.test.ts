@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { detcdIn } from '../cli/run_here.ts';
-import { project } from '../programs/project.ts';
+import { project } from '../runtimes/node/project.ts';
 import { resultsText } from '../viz/dashboard/results.ts';
 import { accessProblems } from './access.ts';
 import { describePage } from './page_stage.ts';

@@ -1,8 +1,8 @@
 import { gzipSync } from 'node:zlib';
 import { beforeAll, expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { openRun, runScenario } from '../../sim/etcd/run.ts';
-import type { Scenario } from '../../sim/etcd/scenario.ts';
+import { openRun, runScenario } from '../../sim/services/etcd/run.ts';
+import type { Scenario } from '../../sim/services/etcd/scenario.ts';
 import { encodeRunFile, type RunFile } from '../../sim/trace/codec.ts';
 import { describePage } from './page_stage.ts';
 

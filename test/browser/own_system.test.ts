@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { expect, it, onTestFinished } from 'vitest';
 import { runScenario } from '../../scenarios/any_run.ts';
 import { allStories } from '../../scenarios/catalogue.ts';
-import { exampleStore } from '../system/example.ts';
+import { exampleStore } from '../runtimes/callback/example.ts';
 import { describePage } from './page_stage.ts';
 
 const oneOfEach = allStories.filter(({ name }) =>

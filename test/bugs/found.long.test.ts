@@ -4,7 +4,7 @@ import { isCaught } from '../../scenarios/bugs/hunt.ts';
 import { hunted } from '../../scenarios/bugs/hunted.ts';
 import { plantedBugs } from '../../scenarios/bugs/registry.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { runScenario } from '../../sim/etcd/run.ts';
+import { runScenario } from '../../sim/services/etcd/run.ts';
 import { withStoredFaults } from '../fault_schedules.ts';
 
 const found = hunted.findings.flatMap((finding) =>

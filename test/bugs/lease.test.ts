@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { bytes } from '../../core/client/keys.ts';
 import { leaseBugs } from '../../scenarios/bugs/lease.ts';
-import { runScenario } from '../../sim/etcd/run.ts';
-import type { Scenario } from '../../sim/etcd/scenario.ts';
+import { runScenario } from '../../sim/services/etcd/run.ts';
+import type { Scenario } from '../../sim/services/etcd/scenario.ts';
 import { itShows } from './script_runs.ts';
 
 describe('the scripts of planted bugs: lease', () => {

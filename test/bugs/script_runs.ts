@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { PlantedBug } from '../../scenarios/bugs/planted_bug.ts';
-import { runScenario } from '../../sim/etcd/run.ts';
+import { runScenario } from '../../sim/services/etcd/run.ts';
 
 /** A shrunk run has at most so many; a script has no more to begin with. */
 const interventionsMax = 10;

@@ -14,7 +14,7 @@ import {
   judgeStream,
   type Model,
   streamedCalls,
-} from '../../scenarios/cli/checkers.ts';
+} from '../../sim/api/checkers.ts';
 import { importsOf, sources } from '../tidy/sources.ts';
 
 const source = (path: string): string[] =>

@@ -1,7 +1,7 @@
 /** Users and roles by their definition, key by key: one user, two roles, and ranges of three keys. */
 import { it } from 'vitest';
-import { authModel } from '../../sim/checkers/auth.ts';
-import type { AuthOperation } from '../../sim/checkers/history/etcd_history.ts';
+import { authModel } from '../../sim/services/etcd/checkers/auth.ts';
+import type { AuthOperation } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
 import { judgeByModel } from '../../sim/checkers/linearizability/wing_gong_lowe.ts';
 import { runs } from '../runs.ts';
 import { expectAgreement, type Sample, type Told } from './objects/definition.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { Invariants } from '../../sim/etcd/invariants.ts';
-import type { DurableLogs } from '../../sim/etcd/quorums.ts';
+import { Invariants } from '../../sim/services/etcd/invariants.ts';
+import type { DurableLogs } from '../../sim/services/etcd/quorums.ts';
 
 const three = { voters: [1, 2, 3], outgoing: [] };
 const log = 'member/wal/0.wal';

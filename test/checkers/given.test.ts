@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { judgeRecorded, parseRecorded } from '../../sim/checkers/judge.ts';
+import { judgeRecorded, parseRecorded } from '../../sim/api/history_file.ts';
 
 /** Small histories that were once judged wrong, and what is right. */
 it.each([

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { WatchResponse } from '../../core/api/watch.ts';
 import { fromText } from '../../core/base/bytes.ts';
 import { inflightMessagesMax, nsPerSecond } from '../../core/limits.ts';
-import { type InvariantName, Invariants } from '../../sim/etcd/invariants.ts';
+import { type InvariantName, Invariants } from '../../sim/services/etcd/invariants.ts';
 import { drawFrom } from './linearizability/histories.ts';
 
 /** What is seen of a cluster of three, one thing after the other. */
@@ -237,7 +237,7 @@ function one<Kind extends Seen['kind']>(
 
 const other = (member: number): number => (member % 3) + 1;
 
-/** A guarantee without a mutant does not compile. What is to happen in time takes a whole cluster: test/cluster/conduct.test.ts. */
+/** A guarantee without a mutant does not compile. What is to happen in time takes a whole cluster: test/etcd/conduct.test.ts. */
 const mutants: Readonly<
   Record<
     Exclude<InvariantName, 'duties' | 'housekeeping'>,

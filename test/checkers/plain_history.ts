@@ -8,16 +8,16 @@ import {
   readResponse,
   readWatchRequest,
   readWatchResponse,
-} from '../../sim/checkers/history/call_json.ts';
-import type * as history from '../../sim/checkers/history/etcd_history.ts';
+} from '../../sim/services/etcd/checkers/history/call_json.ts';
+import type * as history from '../../sim/services/etcd/checkers/history/etcd_history.ts';
 import { Fields } from '../../sim/checkers/history/file_reading.ts';
-import * as json from '../../sim/checkers/history/json_lines.ts';
+import * as json from '../../sim/services/etcd/checkers/history/json_lines.ts';
 import type { Operation } from '../../sim/checkers/history/operation.ts';
-import * as leases from '../../sim/checkers/leases.ts';
-import * as sessions from '../../sim/checkers/sessions.ts';
-import * as store from '../../sim/checkers/store/check.ts';
-import * as values from '../../sim/checkers/store/without_revisions.ts';
-import * as watching from '../../sim/checkers/watches.ts';
+import * as leases from '../../sim/services/etcd/checkers/leases.ts';
+import * as sessions from '../../sim/services/etcd/checkers/sessions.ts';
+import * as store from '../../sim/services/etcd/checkers/store/check.ts';
+import * as values from '../../sim/services/etcd/checkers/store/without_revisions.ts';
+import * as watching from '../../sim/services/etcd/checkers/watches.ts';
 
 /** All that was recorded of a run from the outside, and what its members' disks said afterwards. */
 export interface EtcdHistory {

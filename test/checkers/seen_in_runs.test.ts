@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { BugId } from '../../core/bugs.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { runScenario } from '../../sim/etcd/run.ts';
+import { runScenario } from '../../sim/services/etcd/run.ts';
 
 const durationMs = 1500;
 

@@ -8,8 +8,8 @@ import {
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { nsPerSecond } from '../../core/limits.ts';
-import { leaseGuarantees } from '../../sim/checkers/leases.ts';
-import { sessionGuarantees } from '../../sim/checkers/sessions.ts';
+import { leaseGuarantees } from '../../sim/services/etcd/checkers/leases.ts';
+import { sessionGuarantees } from '../../sim/services/etcd/checkers/sessions.ts';
 import { drawFrom } from './linearizability/histories.ts';
 import { mayBeOld } from './store/naive_store.ts';
 import { realStoreHistory } from './store/real_store.ts';

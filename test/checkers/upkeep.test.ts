@@ -5,7 +5,7 @@ import {
   watchChannelSlots,
   watchControlSlots,
 } from '../../core/limits.ts';
-import { Invariants, type UpkeepGauges } from '../../sim/etcd/invariants.ts';
+import { Invariants, type UpkeepGauges } from '../../sim/services/etcd/invariants.ts';
 
 const calm: UpkeepGauges = {
   inflightMessages: inflightMessagesMax,

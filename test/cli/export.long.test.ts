@@ -2,13 +2,13 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { ReadOnlyDisk } from '../../core/real/host/disk.ts';
+import { ReadOnlyDisk } from '../../core/serve/host/disk.ts';
 import { noSnapshot, verifyWal } from '../../core/storage/wal/recover.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { examine } from '../../scenarios/cli/import_directory.ts';
-import { readRunFile } from '../../scenarios/cli/run_files.ts';
-import { requestOf } from '../../scenarios/cli/which_run.ts';
-import { openRun, runScenario } from '../../sim/etcd/run.ts';
+import { examine } from '../../cli/import_directory.ts';
+import { readRunFile } from '../../sim/api/run_files.ts';
+import { requestOf } from '../../cli/which_run.ts';
+import { openRun, runScenario } from '../../sim/services/etcd/run.ts';
 import { encodeRunFile } from '../../sim/trace/codec.ts';
 import { firstDifference } from '../../sim/trace/trace.ts';
 import { imageAfterCrash } from '../../sim/world/disk/image.ts';

@@ -4,11 +4,11 @@ import { types } from 'node:util';
 import { expect, it } from 'vitest';
 import * as api from '../../scenarios/api.ts';
 import type { EtcdClient, Scenario, Script, WorkloadClient } from '../../scenarios/api.ts';
-import { runSimTest } from '../../scenarios/cli/sim_test.ts';
-import { hosted } from '../../sim/programs/host.ts';
-import { type Programs, unique } from '../../sim/programs/scenario.ts';
+import { runSimTest } from '../../cli/sim_test.ts';
+import { hosted } from '../../sim/runtimes/node/host.ts';
+import { type Programs, unique } from '../../sim/runtimes/node/scenario.ts';
 import { strictly } from '../../sim/world/script.ts';
-import { project, simulated } from '../programs/project.ts';
+import { project, simulated } from '../runtimes/node/project.ts';
 import { detcdHere } from './run_here.ts';
 
 const usual =

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { historyTimeline } from '../../scenarios/cli/history_timeline.ts';
-import { judgeRecorded, parseRecorded } from '../../sim/checkers/judge.ts';
+import { historyTimeline } from '../../cli/history_timeline.ts';
+import { judgeRecorded, parseRecorded } from '../../sim/api/history_file.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 
 const log = [

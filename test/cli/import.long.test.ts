@@ -2,9 +2,9 @@ import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, wri
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { readRunFile } from '../../scenarios/cli/run_files.ts';
-import { requestOf } from '../../scenarios/cli/which_run.ts';
-import { openRun } from '../../sim/etcd/run.ts';
+import { readRunFile } from '../../sim/api/run_files.ts';
+import { requestOf } from '../../cli/which_run.ts';
+import { openRun } from '../../sim/services/etcd/run.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { storeOf, writeImage } from '../storage/directories.ts';
 import { memberDirectory } from './member_directory.ts';

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { mixedRegisters, registers, type Scenario } from '../../scenarios/api.ts';
-import { replay, run, shrink, simTest } from '../../scenarios/cli/library.ts';
-import { project } from '../programs/project.ts';
+import { replay, run, shrink, simTest } from '../../cli/library.ts';
+import { project } from '../runtimes/node/project.ts';
 import { detcdHere } from './run_here.ts';
 
 const mine: Scenario = {

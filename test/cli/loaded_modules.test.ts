@@ -4,7 +4,7 @@ import { env, execPath } from 'node:process';
 import { dirname, join, relative } from 'node:path';
 import { expect, it } from 'vitest';
 import { version } from '../../core/version.ts';
-import { listedScenarios } from '../../scenarios/cli/listed_scenarios.ts';
+import { listedScenarios } from '../../cli/listed_scenarios.ts';
 import { root } from '../tidy/sources.ts';
 import { bin, detcdIn } from './run_here.ts';
 
@@ -27,7 +27,7 @@ function loadedBy(built: string, module: string): string[] {
 // The simulator takes longer to load than `detcd --help` to answer.
 it('`detcd --help` loads the command line alone', () => {
   const start = loadedBy('program', 'main.js');
-  expect(start).toContain('parts/mistakes.js');
+  expect(start).toContain('parts/errors.js');
   expect(start).not.toContain('parts/simulator.js');
   expect(loadedBy('program', 'parts/run.js')).toContain('parts/simulator.js');
 });
@@ -38,8 +38,8 @@ it('`detcd list` is quick, too: the build has worked out what it shows', () => {
 });
 
 it('a swarm does not load what only `detcd check` needs', () => {
-  expect(loadedBy('program', 'parts/check.js')).toContain('parts/judge.js');
-  expect(loadedBy('program', 'swarm_thread.js')).not.toContain('parts/judge.js');
+  expect(loadedBy('program', 'parts/check.js')).toContain('parts/history_file.js');
+  expect(loadedBy('program', 'swarm_thread.js')).not.toContain('parts/history_file.js');
 });
 
 it('starts with a compile cache, and without one where Node has none or it can not be written', () => {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { nearName } from '../../scenarios/cli/mistakes.ts';
+import { nearName } from '../../sim/api/errors.ts';
 
 const names = ['calm-days', 'crash-storm', 'clock-drift', 'clock-steps', 'quota'];
 

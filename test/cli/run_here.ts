@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { env } from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { expect, vi } from 'vitest';
-import { commandNamed, commands, runCommand } from '../../scenarios/cli/command_line.ts';
+import { commandNamed, commands, runCommand } from '../../cli/command_line.ts';
 import { root } from '../tidy/sources.ts';
 
 export interface Ran {

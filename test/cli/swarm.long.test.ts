@@ -2,7 +2,7 @@ import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFil
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { readResults } from '../../scenarios/cli/swarm_results.ts';
+import { readResults } from '../../cli/swarm_results.ts';
 import { installIn, writeJavaScript, writeTypeScript } from '../search/swarm/my_scenario.ts';
 import { detcdHere, detcdIn, type Ran } from './run_here.ts';
 

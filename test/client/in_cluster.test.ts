@@ -4,7 +4,7 @@ import { nodeId } from '../../core/base/ids.ts';
 import { noBugs } from '../../core/bugs.ts';
 import type { EtcdClient, KeeperState, Outcome, Task } from '../../core/client/api.ts';
 import { bytes } from '../../core/client/keys.ts';
-import { Cluster } from '../../sim/etcd/cluster.ts';
+import { Cluster } from '../../sim/services/etcd/cluster.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 import { defaultLinks } from '../../sim/world/network.ts';
 import type { Script } from '../../sim/world/script.ts';

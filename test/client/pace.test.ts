@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { hotKeys } from '../../scenarios/stories/hot_keys.ts';
+import { hotKeys } from '../../scenarios/etcd/hot_keys.ts';
 import { etcdMixes, etcdTraffic } from '../../scenarios/workloads/etcd_traffic.ts';
 import { kubernetesMixes, kubernetesTraffic } from '../../scenarios/workloads/kubernetes_traffic.ts';
 import { judgeMultiKeyTxns, multiKeyTxns } from '../../scenarios/workloads/multi_key_txns.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import { turnedAwayTopic } from '../../scenarios/workloads/traffic.ts';
-import { openRun, runScenario } from '../../sim/etcd/run.ts';
-import type { Scenario, Workload } from '../../sim/etcd/scenario.ts';
+import { openRun, runScenario } from '../../sim/services/etcd/run.ts';
+import type { Scenario, Workload } from '../../sim/services/etcd/scenario.ts';
 import type { Observed } from '../../sim/run/scenario.ts';
 import { argument, Kind, statusNames } from '../../sim/trace/kinds.ts';
 import type { Trace } from '../../sim/trace/trace.ts';

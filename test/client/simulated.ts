@@ -2,8 +2,8 @@ import { noBugs } from '../../core/bugs.ts';
 import { bytes, prefixRange, text } from '../../core/client/keys.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import type { MvccStore } from '../../core/store/mvcc/store.ts';
-import { Cluster } from '../../sim/etcd/cluster.ts';
-import type { WorkloadClient } from '../../sim/etcd/scenario.ts';
+import { Cluster } from '../../sim/services/etcd/cluster.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import { defaultLinks } from '../../sim/world/network.ts';
 import type { Script } from '../../sim/world/script.ts';
 

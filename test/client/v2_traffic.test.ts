@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { nsPerMs } from '../../core/limits.ts';
-import { v2Keys } from '../../scenarios/stories/v2_keys.ts';
+import { v2Keys } from '../../scenarios/etcd/v2_keys.ts';
 import { judgeV2 } from '../../scenarios/workloads/v2_traffic.ts';
-import type { V2Operation } from '../../sim/checkers/v2/operation.ts';
-import { openRun, runScenario } from '../../sim/etcd/run.ts';
+import type { V2Operation } from '../../sim/services/etcd/checkers/v2/operation.ts';
+import { openRun, runScenario } from '../../sim/services/etcd/run.ts';
 import type { ClientNote, Observed } from '../../sim/run/scenario.ts';
 
 /** What the clients of a short run noted. */

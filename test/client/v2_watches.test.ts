@@ -1,11 +1,11 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { nsPerMs } from '../../core/limits.ts';
 import { EventHistory, V2Watcher } from '../../core/store/v2/watchers.ts';
-import { v2Watches } from '../../scenarios/stories/v2_watches.ts';
+import { v2Watches } from '../../scenarios/etcd/v2_watches.ts';
 import { judgeV2Watches, watchesOf } from '../../scenarios/workloads/v2_watches.ts';
-import type { V2WatchEvent } from '../../sim/checkers/v2/operation.ts';
-import { openRun, type RunRequest } from '../../sim/etcd/run.ts';
-import type { Scenario, WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { V2WatchEvent } from '../../sim/services/etcd/checkers/v2/operation.ts';
+import { openRun, type RunRequest } from '../../sim/services/etcd/run.ts';
+import type { Scenario, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { ClientNote } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { isThorough } from '../runs.ts';

@@ -1,8 +1,8 @@
-import { revisionOf } from '../../sim/checkers/history/etcd_history.ts';
+import { revisionOf } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
 import { describe, expect, it } from 'vitest';
 import { bytes } from '../../core/client/keys.ts';
-import type { Cluster } from '../../sim/etcd/cluster.ts';
-import type { WorkloadClient } from '../../sim/etcd/scenario.ts';
+import type { Cluster } from '../../sim/services/etcd/cluster.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { runs } from '../runs.ts';
 import {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { crashStorm } from '../../scenarios/stories/crash_storm.ts';
+import { crashStorm } from '../../scenarios/etcd/crash_storm.ts';
 import { etcdMixes, etcdTraffic, etcdTrafficRange } from '../../scenarios/workloads/etcd_traffic.ts';
 import {
   kubernetesMixes,
@@ -8,9 +8,9 @@ import {
 } from '../../scenarios/workloads/kubernetes_traffic.ts';
 import { pickWeighted, roles } from '../../scenarios/workloads/traffic.ts';
 import { compactor, watchReaders } from '../../scenarios/workloads/watch_readers.ts';
-import { watchResponseKind } from '../../sim/checkers/history/etcd_history.ts';
-import { openRun, runScenario } from '../../sim/etcd/run.ts';
-import type { Scenario, Workload } from '../../sim/etcd/scenario.ts';
+import { watchResponseKind } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
+import { openRun, runScenario } from '../../sim/services/etcd/run.ts';
+import type { Scenario, Workload } from '../../sim/services/etcd/scenario.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { isThorough } from '../runs.ts';
 

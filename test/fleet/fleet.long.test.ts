@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { Database } from '../../scenarios/cli/fleet_database.ts';
+import { Database } from '../../cli/fleet_database.ts';
 import {
   type Batch,
   type Campaign,
@@ -17,12 +17,12 @@ import {
   strandOf,
   submit,
   take,
-} from '../../scenarios/cli/fleet_queue.ts';
-import { reportOf } from '../../scenarios/cli/fleet_report.ts';
-import { readResults } from '../../scenarios/cli/swarm_results.ts';
+} from '../../cli/fleet_queue.ts';
+import { reportOf } from '../../cli/fleet_report.ts';
+import { readResults } from '../../cli/swarm_results.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { detcdIn } from '../cli/run_here.ts';
-import { project } from '../programs/project.ts';
+import { project } from '../runtimes/node/project.ts';
 import { root } from '../tidy/sources.ts';
 import { hasPostgres, password, startPostgres } from './postgres.ts';
 

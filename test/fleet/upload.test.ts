@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { create } from 'tar';
 import { expect, it, onTestFinished } from 'vitest';
-import { Workshop } from '../../scenarios/cli/fleet_builds.ts';
+import { Workshop } from '../../cli/fleet_builds.ts';
 import { detcdIn } from '../cli/run_here.ts';
 import { write } from '../package/installed.ts';
-import { project } from '../programs/project.ts';
+import { project } from '../runtimes/node/project.ts';
 
 const marker = 'must-not-be-uploaded';
 const manifest = (fields = {}): string => JSON.stringify({ name: 'mine', version: '1.0.0', ...fields });

@@ -21,7 +21,7 @@ import {
 } from '../../core/api/rpcs.ts';
 import type { WatchRequest, WatchResponse } from '../../core/api/watch.ts';
 import { fromText, toText } from '../../core/base/bytes.ts';
-import { methodOf } from '../../core/real/faces/grpc_server.ts';
+import { methodOf } from '../../core/serve/endpoints/grpc_server.ts';
 
 export interface CanaryMember {
   readonly name: string;

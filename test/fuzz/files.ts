@@ -11,13 +11,13 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFi
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import { packageRoot } from '../../core/real/config/package_root.ts';
+import { packageRoot } from '../../core/serve/config/package_root.ts';
 import { crc32c } from '../../core/base/bytes.ts';
 import { isSealed, seal, sealBytes } from '../../core/storage/backend/page.ts';
 import { FrameWriter, type RecordType, SegmentReader } from '../../core/storage/wal/record.ts';
 import type { RandomStream } from '../../sim/world/random.ts';
 import { scratchDirectory } from '../etcd_process.ts';
-import { ServeProcess } from '../real/serve/serve_process.ts';
+import { ServeProcess } from '../serve/server/serve_process.ts';
 import { mutateBytes, mutatedJson } from './mutate.ts';
 import type { ReadResult } from './reader.ts';
 

@@ -1,5 +1,5 @@
 /** The data that the fuzzer's `large` inputs read. */
-import type { ClusterMember } from '../real/serve/cluster.ts';
+import type { ClusterMember } from '../serve/server/cluster.ts';
 
 export const largeStore = {
   /** Prefix of one key with four revisions of 1.4 MB. */

@@ -1,6 +1,6 @@
 /** Reads files as `detcd` does, one command line after the other in one process: a process each would take most of the time to begin. */
 import { fileURLToPath } from 'node:url';
-import { packageRoot } from '../../core/real/config/package_root.ts';
+import { packageRoot } from '../../core/serve/config/package_root.ts';
 
 /** What became of a command line. */
 export interface ReadResult {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { catalogue } from '../../scenarios/catalogue.ts';
-import { runScenario } from '../../sim/etcd/run.ts';
+import { runScenario } from '../../sim/services/etcd/run.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { testSeed } from '../seed.ts';
 

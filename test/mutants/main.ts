@@ -9,9 +9,9 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { dirname, join, resolve as absolute } from 'node:path';
 import { allStories, catalogue } from '../../scenarios/catalogue.ts';
-import { flagInteger, flagText, parseFlags, print } from '../../scenarios/cli/command.ts';
-import { UsageError } from '../../scenarios/cli/mistakes.ts';
-import { afterRunning } from '../../scenarios/cli/swarm_runs.ts';
+import { flagInteger, flagText, parseFlags, print } from '../../cli/command.ts';
+import { UsageError } from '../../sim/api/errors.ts';
+import { afterRunning } from '../../sim/api/swarm_runs.ts';
 import { buildProgram, byHand, draw, type Mistake, rooms, withSwitches } from './mistakes.ts';
 import type { Ran, Run } from './runner.ts';
 

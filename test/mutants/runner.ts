@@ -2,7 +2,7 @@
 import { counts } from './switch.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../scenarios/any_run.ts';
-import type { Scenario } from '../../sim/etcd/scenario.ts';
+import type { Scenario } from '../../sim/services/etcd/scenario.ts';
 
 export interface Run {
   readonly scenario: string;

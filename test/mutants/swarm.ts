@@ -3,5 +3,5 @@ import './switch.ts';
 import { isMainThread } from 'node:worker_threads';
 
 if (isMainThread)
-  process.exitCode = await (await import('../../scenarios/cli/swarm.ts')).swarm.run(process.argv.slice(3));
-else await import('../../scenarios/cli/swarm_thread.ts');
+  process.exitCode = await (await import('../../cli/swarm.ts')).swarm.run(process.argv.slice(3));
+else await import('../../sim/api/swarm_thread.ts');

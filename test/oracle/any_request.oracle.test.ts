@@ -1,5 +1,5 @@
 /**
- * Anything that the API can carry (sim/etcd/any_request.ts), friendly or hostile: a detcd answers it as a real etcd 3.4 does, and where both are
+ * Anything that the API can carry (sim/services/etcd/any_request.ts), friendly or hostile: a detcd answers it as a real etcd 3.4 does, and where both are
  * members of one cluster, all do the same with what is committed, whoever was asked.
  *
  * HashKV covers every revision since the last compaction, so it is compared now and then, not after every request; where it differs, asking
@@ -21,13 +21,13 @@ import {
 import { decodeMessage, decodeRequest, decodeResponse, encodeRequest } from '../../core/api/wire.ts';
 import { type ByteString, fromText as text } from '../../core/base/bytes.ts';
 import { growsItself, growthBytes } from '../../core/server/apply.ts';
-import { anyRequest, type AnyRequestOptions } from '../../sim/etcd/any_request.ts';
+import { anyRequest, type AnyRequestOptions } from '../../sim/services/etcd/any_request.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { frameOf, Frames, openCall } from '../differential/grpc.ts';
 import { GrpcSession } from '../etcd_grpc.ts';
 import { hasEtcd, withEtcd } from '../etcd_process.ts';
-import { type ClusterMember, eventually, type Program, withCluster } from '../real/serve/cluster.ts';
-import { withDetcd } from '../real/serve/detcd_here.ts';
+import { type ClusterMember, eventually, type Program, withCluster } from '../serve/server/cluster.ts';
+import { withDetcd } from '../serve/server/detcd_here.ts';
 import { runs } from '../runs.ts';
 import { testSeed } from '../seed.ts';
 

@@ -10,11 +10,11 @@ import { type ByteString, fromText as text } from '../../core/base/bytes.ts';
 import type { NodeId } from '../../core/base/ids.ts';
 import { makeEntry } from '../../core/raft/entry.ts';
 import { makeProp } from '../../core/raft/message.ts';
-import { WideIds } from '../../core/real/config/member_config.ts';
-import { headersOf } from '../../core/real/peers/dialer.ts';
-import { encodePeerMessage } from '../../core/real/peers/streams.ts';
+import { WideIds } from '../../core/serve/config/member_config.ts';
+import { headersOf } from '../../core/serve/peers/dialer.ts';
+import { encodePeerMessage } from '../../core/serve/peers/streams.ts';
 import { hasEtcd, withEtcd } from '../etcd_process.ts';
-import { withDetcd } from '../real/serve/detcd_here.ts';
+import { withDetcd } from '../serve/server/detcd_here.ts';
 import { freePort } from '../free_port.ts';
 
 const put = (key: string, more: object = {}): RequestOp => ({

@@ -8,8 +8,8 @@ const peer = 'http://127.0.0.1:22480';
 /** By document: run in its folder, after its blocks. */
 export const instances: Readonly<Record<string, string>> = {
   'CONTRIBUTING.md': `
-DETCD_UPDATE=1 npm test -- test/cluster/corpus.test.ts
-DETCD_UPDATE=1 npx vitest run test/real/serve/proto.test.ts test/bugs/document.test.ts test/faults/records.test.ts`,
+DETCD_UPDATE=1 npm test -- test/etcd/corpus.test.ts
+DETCD_UPDATE=1 npx vitest run test/serve/server/proto.test.ts test/bugs/document.test.ts test/faults/records.test.ts`,
   'docs/BUGS.md': `
 npx detcd bugs hunt respond-before-fsync --seeds 3`,
   'docs/CTL.md': `
@@ -68,7 +68,7 @@ npm run bench -- elle  # until transactions: .* ms
 npm run bench -- sizes
 npm run bench:real  # until s a run
 npm run bench:page -- 1000  # until before the first round
-node tools/run.mjs test/real/serve/blocking.ts  # until 100,000 puts
+node tools/run.mjs test/serve/server/blocking.ts  # until 100,000 puts
 npm run mutants -- --sample 1 --seed 2 --runs 1 --tries 1
 npm run mutants -- --by-hand vote-ignores-log-length --runs 1`;
 

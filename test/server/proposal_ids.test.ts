@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { decodeRaftRequest } from '../../core/api/raft_request.ts';
 import { type NodeId, nodeId } from '../../core/base/ids.ts';
 import type { RawNode } from '../../core/raft/node.ts';
-import { firstMemberId, WideIds } from '../../core/real/config/member_config.ts';
+import { firstMemberId, WideIds } from '../../core/serve/config/member_config.ts';
 import { ProposalIds, proposalPrefix, Proposer } from '../../core/server/pending.ts';
 import { runs } from '../runs.ts';
 

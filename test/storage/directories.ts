@@ -2,12 +2,12 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fromText } from '../../core/base/bytes.ts';
-import { ReadOnlyDisk } from '../../core/real/host/disk.ts';
+import { ReadOnlyDisk } from '../../core/serve/host/disk.ts';
 import { keyRange, type KeyValue } from '../../core/store/mvcc/revision.ts';
 import type { MvccStore } from '../../core/store/mvcc/store.ts';
-import { examine, readDirectory } from '../../scenarios/cli/import_directory.ts';
-import type { Cluster } from '../../sim/etcd/cluster.ts';
-import type { ImportedDirectory } from '../../sim/etcd/world.ts';
+import { examine, readDirectory } from '../../cli/import_directory.ts';
+import type { Cluster } from '../../sim/services/etcd/cluster.ts';
+import type { ImportedDirectory } from '../../sim/services/etcd/world.ts';
 import type { DiskImage } from '../../sim/world/disk/image.ts';
 import type { EtcdProcess } from '../etcd_process.ts';
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { longWayBack } from '../../scenarios/stories/long_way_back.ts';
-import { majorityCrash } from '../../scenarios/stories/majority_crash.ts';
-import { openRun } from '../../sim/etcd/run.ts';
-import type { Scenario } from '../../sim/etcd/scenario.ts';
+import { longWayBack } from '../../scenarios/etcd/long_way_back.ts';
+import { majorityCrash } from '../../scenarios/etcd/majority_crash.ts';
+import { openRun } from '../../sim/services/etcd/run.ts';
+import type { Scenario } from '../../sim/services/etcd/scenario.ts';
 import { imageAfterCrash } from '../../sim/world/disk/image.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { hasEtcd } from '../etcd_process.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { longWayBack } from '../../scenarios/stories/long_way_back.ts';
-import { type OpenRun, openRun } from '../../sim/etcd/run.ts';
+import { longWayBack } from '../../scenarios/etcd/long_way_back.ts';
+import { type OpenRun, openRun } from '../../sim/services/etcd/run.ts';
 import type { CrashMode } from '../../sim/world/disk/faults.ts';
 import { imageAfterCrash } from '../../sim/world/disk/image.ts';
 import { RandomStream } from '../../sim/world/random.ts';

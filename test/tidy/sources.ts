@@ -12,7 +12,7 @@ export interface Source {
   readonly code: string;
 }
 
-const rooms = ['core', 'sim', 'scenarios', 'viz', 'test', 'tools', 'bin'];
+const rooms = ['core', 'sim', 'scenarios', 'cli', 'viz', 'test', 'tools', 'bin'];
 
 function walk(directory: string): string[] {
   return readdirSync(directory)

@@ -7,7 +7,7 @@ const inRoom = (source: Source, ...roomsOf: string[]): boolean =>
   roomsOf.some((room) => source.path.startsWith(room));
 const isDeterministic = (source: Source): boolean =>
   inRoom(source, 'core/', 'sim/', 'scenarios/') &&
-  !inRoom(source, 'core/real/', 'sim/programs/', 'scenarios/cli/');
+  !inRoom(source, 'core/serve/', 'sim/runtimes/node/', 'cli/');
 
 /** Floors of core/, lowest first: a file may import from its own floor's room and from lower floors. */
 const coreFloors = [
@@ -18,7 +18,7 @@ const coreFloors = [
   ['core/api'],
   ['core/server'],
   ['core/client'],
-  ['core/real'],
+  ['core/serve'],
 ];
 
 /** What of core every room of sim may know: no etcd server, no client, and of raft only the message names. */
@@ -31,9 +31,9 @@ const simStoreys = [
   ['sim/faults/'],
   ['sim/trace/'],
   ['sim/run/', 'sim/checkers/'],
-  ['sim/search/', 'sim/system/'],
-  ['sim/etcd/'],
-  ['sim/programs/'],
+  ['sim/search/', 'sim/runtimes/callback/'],
+  ['sim/services/etcd/'],
+  ['sim/runtimes/node/'],
 ];
 
 function inRoomOf(path: string, rooms: readonly string[]): boolean {
@@ -78,15 +78,15 @@ describe('the house', () => {
     expect(lines(wrong)).toBe('');
   });
 
-  it('sim has two storeys: what makes up a world, runs, searches and judges knows no etcd; sim/etcd does', () => {
+  it('sim has two storeys: what makes up a world, runs, searches and judges knows no etcd; sim/services/etcd does', () => {
     const wrong = all
       .filter((source) => inRoom(source, 'sim/'))
       .flatMap((source) =>
         importsOf(source)
           .filter((target) => {
             if (/^(scenarios|viz|test)\//.test(target)) return true;
-            if (inRoom(source, 'sim/etcd/', 'sim/programs/')) return false;
-            return target.startsWith('core/') ? !sharedCore.test(target) : target.startsWith('sim/etcd/');
+            if (inRoom(source, 'sim/services/etcd/', 'sim/runtimes/node/')) return false;
+            return target.startsWith('core/') ? !sharedCore.test(target) : target.startsWith('sim/services/etcd/');
           })
           .map((target) => `${source.path} imports ${target}`),
       );
@@ -132,7 +132,7 @@ describe('the house', () => {
     expect(lines(wrong)).toBe('');
   });
 
-  it('only core/real, sim/programs, the command line, test and tools touch Node', () => {
+  it('only core/serve, sim/runtimes/node, the command line, test and tools touch Node', () => {
     const wrong = all
       .filter((source) => isDeterministic(source) || inRoom(source, 'viz/'))
       .filter((source) => source.path !== 'viz/vite.config.ts')
@@ -146,20 +146,20 @@ describe('the house', () => {
 });
 
 describe('printing', () => {
-  it('goes through core/real/host/printing.ts, which lets no terminal be commanded by what others wrote', () => {
+  it('goes through core/serve/host/printing.ts, which lets no terminal be commanded by what others wrote', () => {
     const wrong = all.filter(
       ({ path, code }) =>
         /^(core|sim|scenarios)\//.test(path) &&
-        path !== 'core/real/host/printing.ts' &&
+        path !== 'core/serve/host/printing.ts' &&
         /\bstd(?:out|err)\.write\(|\bconsole\.\w+\(/.test(code),
     );
     expect(lines(wrong.map(({ path }) => path))).toBe('');
   });
 
-  it('and files of others are opened by scenarios/cli/opened_file.ts', () => {
+  it('and files of others are opened by sim/api/opened_file.ts', () => {
     const wrong = all.filter(
       ({ path, code }) =>
-        path.startsWith('scenarios/cli/') &&
+        path.startsWith('cli/') &&
         !readsOwnFiles.has(path) &&
         /\b(?:readFileSync|gunzipSync)\(/.test(code),
     );
@@ -169,10 +169,10 @@ describe('printing', () => {
 
 /** The page that was built; a scenario, which is a program of the person's own; the seeds of its tests. */
 const readsOwnFiles = new Set([
-  'scenarios/cli/opened_file.ts',
-  'scenarios/cli/run_files.ts',
-  'scenarios/cli/scenario_file.ts',
-  'scenarios/cli/sim_test.ts',
+  'sim/api/opened_file.ts',
+  'sim/api/run_files.ts',
+  'sim/api/scenario_file.ts',
+  'cli/sim_test.ts',
 ]);
 
 describe('circles', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { fromText, toText } from '../../core/base/bytes.ts';
 import { keyRange } from '../../core/store/mvcc/revision.ts';
-import { openRun, runScenario } from '../../sim/etcd/run.ts';
+import { openRun, runScenario } from '../../sim/services/etcd/run.ts';
 import { clockAt, isTrue } from '../../viz/model/faults.ts';
 import { prefixSum } from '../../viz/model/trace.ts';
 import type { MemberLook, RunSpec } from '../../viz/model/worker_protocol.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { etcd, runScenario } from '../../sim/etcd/run.ts';
+import { etcd, runScenario } from '../../sim/services/etcd/run.ts';
 import type { Intervention } from '../../sim/faults/intervention.ts';
 import { forkRun } from '../../sim/search/timeline.ts';
 import { GrowingTrace } from '../../viz/live/live_run.ts';

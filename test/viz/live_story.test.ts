@@ -1,7 +1,7 @@
 import { runInThisContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { runScenario } from '../../sim/etcd/run.ts';
+import { runScenario } from '../../sim/services/etcd/run.ts';
 import type { Intervention } from '../../sim/faults/intervention.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { literal, scenarioFile, storyLine, testFile } from '../../viz/live/story_file.ts';

@@ -1,8 +1,8 @@
 import { compileFunction } from 'node:vm';
 import { mixedRegisters, registers } from '../../scenarios/api.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
-import { runScenario } from '../../sim/etcd/run.ts';
-import type { Scenario } from '../../sim/etcd/scenario.ts';
+import { runScenario } from '../../sim/services/etcd/run.ts';
+import type { Scenario } from '../../sim/services/etcd/scenario.ts';
 import { checkScenario } from '../../sim/run/scenario.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { testFile } from '../../viz/live/story_file.ts';

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { catalogue } from '../../scenarios/catalogue.ts';
-import { runScenario } from '../../sim/etcd/run.ts';
+import { runScenario } from '../../sim/services/etcd/run.ts';
 import { checkInterventions } from '../../sim/faults/check.ts';
 import type { Intervention } from '../../sim/faults/intervention.ts';
 import { Session } from '../../viz/drawing/session.ts';

@@ -1,4 +1,4 @@
-import { openRun } from '../../sim/etcd/run.ts';
+import { openRun } from '../../sim/services/etcd/run.ts';
 import type { RunModel } from '../../viz/model/run_model.ts';
 import { requestOf } from '../../viz/worker/requests.ts';
 import { modelOf } from './page_model.ts';

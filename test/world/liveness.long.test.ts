@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { drawQuorum } from '../../sim/etcd/finale.ts';
-import { whoWaits } from '../../sim/etcd/liveness.ts';
-import { type OpenRun, openRun, runScenario } from '../../sim/etcd/run.ts';
-import type { Scenario } from '../../sim/etcd/scenario.ts';
+import { drawQuorum } from '../../sim/services/etcd/finale.ts';
+import { whoWaits } from '../../sim/services/etcd/liveness.ts';
+import { type OpenRun, openRun, runScenario } from '../../sim/services/etcd/run.ts';
+import type { Scenario } from '../../sim/services/etcd/scenario.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 
 const calm: Scenario = {

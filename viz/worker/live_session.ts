@@ -1,7 +1,7 @@
 /** A live run, as the worker keeps it. */
 import { nsPerMs } from '../../core/limits.ts';
 import { anySystem, runScenario, sizesOf } from '../../scenarios/any_run.ts';
-import type { RunRequest } from '../../sim/etcd/run.ts';
+import type { RunRequest } from '../../sim/services/etcd/run.ts';
 import { checkInterventions } from '../../sim/faults/check.ts';
 import type { InterventionAction } from '../../sim/faults/intervention.ts';
 import type { AnyRun } from '../../sim/run/run.ts';

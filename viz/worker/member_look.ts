@@ -7,8 +7,8 @@ import type { KeyRange } from '../../core/store/mvcc/revision.ts';
 import type { MvccStore } from '../../core/store/mvcc/store.ts';
 import type { Watcher, WatchStream } from '../../core/store/watch/watch_stream.ts';
 import type { WatchableStore } from '../../core/store/watch/watchable_store.ts';
-import type { OpenRun } from '../../sim/etcd/run.ts';
-import { etcd } from '../../sim/etcd/run.ts';
+import type { OpenRun } from '../../sim/services/etcd/run.ts';
+import { etcd } from '../../sim/services/etcd/run.ts';
 import { Timeline } from '../../sim/search/timeline.ts';
 import { prefixSum } from '../model/trace.ts';
 import type {

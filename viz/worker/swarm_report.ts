@@ -1,7 +1,7 @@
 /** A swarm's results, counted as `detcd report` counts them. Files may be shards of one swarm. */
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { collect, reportJson } from '../../scenarios/cli/swarm_report.ts';
-import type { ResultsFile, SessionLine } from '../../scenarios/cli/swarm_results.ts';
+import { collect, reportJson } from '../../cli/swarm_report.ts';
+import type { ResultsFile, SessionLine } from '../../cli/swarm_results.ts';
 import type { SwarmResult } from '../../sim/search/swarm.ts';
 import type { FailureRow, SwarmReport, SwarmRequest } from '../model/worker_protocol.ts';
 

@@ -12,7 +12,7 @@ import {
   isInKeyOrder,
   isOneKey,
   revisionOf,
-} from './etcd_history.ts';
+} from '../../services/etcd/checkers/history/etcd_history.ts';
 import type { Operation } from './operation.ts';
 
 /** What clients ask of etcd's key-value store, one key at a time. Keys and values are text. */

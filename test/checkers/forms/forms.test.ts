@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { HistoryFormatError } from '../../../sim/checkers/history/file_reading.ts';
-import { type Judgement, judgeRecorded, parseRecorded, recipeNames } from '../../../sim/checkers/judge.ts';
+import { type Judgement, judgeRecorded, parseRecorded, recipeNames } from '../../../sim/api/history_file.ts';
 
 interface Case {
   readonly head: Record<string, unknown> & { readonly recipe: string };

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { fromText } from '../../../core/base/bytes.ts';
-import { requestJson, responseJson } from '../../../sim/checkers/history/call_json.ts';
-import type { EtcdRequest, EtcdResponse } from '../../../sim/checkers/history/etcd_history.ts';
+import { requestJson, responseJson } from '../../../sim/services/etcd/checkers/history/call_json.ts';
+import type { EtcdRequest, EtcdResponse } from '../../../sim/services/etcd/checkers/history/etcd_history.ts';
 
 const [x, value] = [fromText('x'), fromText('v')];
 

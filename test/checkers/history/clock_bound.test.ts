@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { onFastestClock } from '../../../sim/checkers/history/etcd_history.ts';
-import { parseJsonLines } from '../../../sim/checkers/history/json_lines.ts';
-import { judgeRecorded, parseRecorded } from '../../../sim/checkers/judge.ts';
-import * as leases from '../../../sim/checkers/leases.ts';
+import { onFastestClock } from '../../../sim/services/etcd/checkers/history/etcd_history.ts';
+import { parseJsonLines } from '../../../sim/services/etcd/checkers/history/json_lines.ts';
+import { judgeRecorded, parseRecorded } from '../../../sim/api/history_file.ts';
+import * as leases from '../../../sim/services/etcd/checkers/leases.ts';
 import {
   checkLeases,
   type EtcdHistory,

@@ -5,8 +5,8 @@ import {
   joinClients,
   parseRobustnessOperations,
   parseRobustnessWatches,
-} from '../../../sim/checkers/history/robustness.ts';
-import { judgeRecorded, parseRecorded } from '../../../sim/checkers/judge.ts';
+} from '../../../sim/services/etcd/checkers/history/robustness.ts';
+import { judgeRecorded, parseRecorded } from '../../../sim/api/history_file.ts';
 
 const stepsMax = 100_000;
 

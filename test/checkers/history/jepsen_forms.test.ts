@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { visitEdn } from '../../../sim/checkers/history/edn.ts';
-import { judgeRecorded, parseRecorded } from '../../../sim/checkers/judge.ts';
+import { judgeRecorded, parseRecorded } from '../../../sim/api/history_file.ts';
 
 const judge = (lines: readonly string[]): { form: string; verdict: string; operations: number } => {
   const { form, verdict, operations } = judgeRecorded(parseRecorded(lines.join('\n')), { stepsMax: 10_000 });

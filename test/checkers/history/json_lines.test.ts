@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { isJsonLines, parseJsonLines, writeJsonLines } from '../../../sim/checkers/history/json_lines.ts';
+import { isJsonLines, parseJsonLines, writeJsonLines } from '../../../sim/services/etcd/checkers/history/json_lines.ts';
 import { toEtcdOperation, toKvOperation } from '../../../sim/checkers/history/registers.ts';
 import { historyOf } from '../plain_history.ts';
 import { drawFrom, realHistory } from '../linearizability/histories.ts';

@@ -5,8 +5,8 @@ import { writeJsonLines } from '../plain_history.ts';
 import {
   parseRobustnessOperations,
   parseRobustnessWatches,
-} from '../../../sim/checkers/history/robustness.ts';
-import { JudgeError, judgeRecorded, parseRecorded } from '../../../sim/checkers/judge.ts';
+} from '../../../sim/services/etcd/checkers/history/robustness.ts';
+import { JudgeError, judgeRecorded, parseRecorded } from '../../../sim/api/history_file.ts';
 import { runs } from '../../runs.ts';
 import { drawFrom } from '../linearizability/histories.ts';
 import { realStoreHistory } from '../store/real_store.ts';

@@ -3,7 +3,7 @@
  * answer, unless it says `invoke`.
  */
 import { expect, it } from 'vitest';
-import { type JudgeOptions, judgeRecorded, parseRecorded } from '../../../sim/checkers/judge.ts';
+import { type JudgeOptions, judgeRecorded, parseRecorded } from '../../../sim/api/history_file.ts';
 
 type Example = readonly [name: string, isRight: boolean, ...events: readonly string[]];
 

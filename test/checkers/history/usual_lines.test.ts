@@ -1,8 +1,8 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import type { EtcdOperation } from '../../../sim/checkers/history/etcd_history.ts';
-import { parseJsonLines, writeJsonLines } from '../../../sim/checkers/history/json_lines.ts';
-import { usualOperation } from '../../../sim/checkers/history/usual_lines.ts';
+import type { EtcdOperation } from '../../../sim/services/etcd/checkers/history/etcd_history.ts';
+import { parseJsonLines, writeJsonLines } from '../../../sim/services/etcd/checkers/history/json_lines.ts';
+import { usualOperation } from '../../../sim/services/etcd/checkers/history/usual_lines.ts';
 import { drawFrom } from '../linearizability/histories.ts';
 import { operationOf } from '../plain_history.ts';
 import { recordStoreHistory } from '../store/real_store.ts';

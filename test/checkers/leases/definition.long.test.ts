@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { it } from 'vitest';
 import { nsPerSecond } from '../../../core/limits.ts';
-import { checkEtcd } from '../../../sim/checkers/etcd_checks.ts';
+import { checkEtcd } from '../../../sim/services/etcd/checkers/etcd_checks.ts';
 import { runs } from '../../runs.ts';
 import type { Draw } from '../linearizability/histories.ts';
 import { expectSame, upTo } from '../objects/definition.ts';

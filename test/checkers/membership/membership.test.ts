@@ -6,7 +6,7 @@ import {
   type MembershipOperation,
   type MembershipResponse,
   type MemberView,
-} from '../../../sim/checkers/recipes/membership.ts';
+} from '../../../sim/services/etcd/checkers/recipes/membership.ts';
 import { runs } from '../../runs.ts';
 import { drawFrom } from '../linearizability/histories.ts';
 

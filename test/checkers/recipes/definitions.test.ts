@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { judgeRecorded, parseRecorded } from '../../../sim/checkers/judge.ts';
+import { judgeRecorded, parseRecorded } from '../../../sim/api/history_file.ts';
 import {
   checkPriorities,
   checkQueue,
@@ -7,18 +7,18 @@ import {
   type QueueOperation,
   searchPriorityQueue,
 } from '../../../sim/checkers/recipes/queues.ts';
-import { checkExclusion, type Hold } from '../../../sim/checkers/recipes/exclusion.ts';
+import { checkExclusion, type Hold } from '../../../sim/services/etcd/checkers/recipes/exclusion.ts';
 import {
   checkMembership,
   type MembershipOperation,
   type MembershipResponse,
-} from '../../../sim/checkers/recipes/membership.ts';
-import { checkAuthWindows, type PermissionChange } from '../../../sim/checkers/recipes/permissions.ts';
+} from '../../../sim/services/etcd/checkers/recipes/membership.ts';
+import { checkAuthWindows, type PermissionChange } from '../../../sim/services/etcd/checkers/recipes/permissions.ts';
 import {
   checkBalances,
   type CommittedTransaction,
   checkTransactions,
-} from '../../../sim/checkers/recipes/transactions.ts';
+} from '../../../sim/services/etcd/checkers/recipes/transactions.ts';
 import { compareStrings } from '../../../core/base/bytes.ts';
 import { drawFrom } from '../linearizability/histories.ts';
 import { runs } from '../../runs.ts';

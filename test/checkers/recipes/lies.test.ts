@@ -5,21 +5,21 @@ import {
   type Closure,
   type Crossing,
   type Passage,
-} from '../../../sim/checkers/recipes/barriers.ts';
+} from '../../../sim/services/etcd/checkers/recipes/barriers.ts';
 import {
   checkRegistrations,
   type Registration,
   type Sighting,
-} from '../../../sim/checkers/recipes/discovery.ts';
+} from '../../../sim/services/etcd/checkers/recipes/discovery.ts';
 import {
   checkObservers,
   checkSoleOwner,
   type ObservedLeader,
   type SureHold,
-} from '../../../sim/checkers/recipes/exclusion.ts';
-import { checkFollowers, type View } from '../../../sim/checkers/recipes/followers.ts';
+} from '../../../sim/services/etcd/checkers/recipes/exclusion.ts';
+import { checkFollowers, type View } from '../../../sim/services/etcd/checkers/recipes/followers.ts';
 import { checkPriorities, type PriorityOperation } from '../../../sim/checkers/recipes/queues.ts';
-import { checkBalances, checkTransactions } from '../../../sim/checkers/recipes/transactions.ts';
+import { checkBalances, checkTransactions } from '../../../sim/services/etcd/checkers/recipes/transactions.ts';
 
 const rules = (found: readonly { readonly rule: string }[]): string[] => found.map(({ rule }) => rule);
 

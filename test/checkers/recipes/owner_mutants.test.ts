@@ -5,14 +5,14 @@ import {
   type Closure,
   type Crossing,
   type Passage,
-} from '../../../sim/checkers/recipes/barriers.ts';
+} from '../../../sim/services/etcd/checkers/recipes/barriers.ts';
 import {
   checkExclusion,
   checkSoleOwner,
   type Hold,
   type SureHold,
   type Use,
-} from '../../../sim/checkers/recipes/exclusion.ts';
+} from '../../../sim/services/etcd/checkers/recipes/exclusion.ts';
 import {
   checkPriorities,
   checkQueue,

@@ -3,7 +3,7 @@ import {
   type Attempt,
   checkAuthWindows,
   type PermissionChange,
-} from '../../../sim/checkers/recipes/permissions.ts';
+} from '../../../sim/services/etcd/checkers/recipes/permissions.ts';
 import { runs } from '../../runs.ts';
 import { changed, describeSensitivity, rulesOf, without } from '../mutants.ts';
 

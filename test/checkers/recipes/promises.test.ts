@@ -1,12 +1,12 @@
 /** What definitions.test.ts leaves: promises about any two things that were seen, or about every moment, tried on all pairs and moments. */
 import { describe, it } from 'vitest';
 import type { TextInput, TextOperation } from '../../../sim/checkers/history/operation.ts';
-import { judgeRecorded, parseRecorded } from '../../../sim/checkers/judge.ts';
+import { judgeRecorded, parseRecorded } from '../../../sim/api/history_file.ts';
 import { checkTextStore } from '../../../sim/checkers/linearizability/texts.ts';
-import { checkBarrier, checkGate } from '../../../sim/checkers/recipes/barriers.ts';
-import { checkRegistrations } from '../../../sim/checkers/recipes/discovery.ts';
-import { checkExclusion, checkObservers, checkSoleOwner } from '../../../sim/checkers/recipes/exclusion.ts';
-import { checkFollowers } from '../../../sim/checkers/recipes/followers.ts';
+import { checkBarrier, checkGate } from '../../../sim/services/etcd/checkers/recipes/barriers.ts';
+import { checkRegistrations } from '../../../sim/services/etcd/checkers/recipes/discovery.ts';
+import { checkExclusion, checkObservers, checkSoleOwner } from '../../../sim/services/etcd/checkers/recipes/exclusion.ts';
+import { checkFollowers } from '../../../sim/services/etcd/checkers/recipes/followers.ts';
 import { runs } from '../../runs.ts';
 import type { Draw } from '../linearizability/histories.ts';
 import { expectAgreement, expectSame, type Sample, upTo } from '../objects/definition.ts';

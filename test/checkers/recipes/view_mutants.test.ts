@@ -3,19 +3,19 @@ import {
   checkRegistrations,
   type Registration,
   type Sighting,
-} from '../../../sim/checkers/recipes/discovery.ts';
+} from '../../../sim/services/etcd/checkers/recipes/discovery.ts';
 import {
   checkObservers,
   type ObservedLeader,
   type Proclamation,
-} from '../../../sim/checkers/recipes/exclusion.ts';
-import { checkFollowers, type View } from '../../../sim/checkers/recipes/followers.ts';
+} from '../../../sim/services/etcd/checkers/recipes/exclusion.ts';
+import { checkFollowers, type View } from '../../../sim/services/etcd/checkers/recipes/followers.ts';
 import {
   type Balance,
   checkBalances,
   checkTransactions,
   type CommittedTransaction,
-} from '../../../sim/checkers/recipes/transactions.ts';
+} from '../../../sim/services/etcd/checkers/recipes/transactions.ts';
 import { runs } from '../../runs.ts';
 import { changed, describeSensitivity, rulesOf, swapped, upTo, without } from '../mutants.ts';
 

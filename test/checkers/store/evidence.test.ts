@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { StoreReport } from '../../../sim/checkers/store/check.ts';
+import type { StoreReport } from '../../../sim/services/etcd/checkers/store/check.ts';
 import {
   checkStore,
   checkWatches,

@@ -1,7 +1,7 @@
 import { type EtcdOperation, type EtcdRequest, type EtcdResponse, checkStore } from '../plain_history.ts';
 import { describe, expect, it } from 'vitest';
 import { nsPerMs } from '../../../core/limits.ts';
-import { type StoreReport } from '../../../sim/checkers/store/check.ts';
+import { type StoreReport } from '../../../sim/services/etcd/checkers/store/check.ts';
 
 class Writer {
   readonly operations: EtcdOperation[] = [];

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Matching } from '../../../sim/checkers/store/schedule.ts';
+import { Matching } from '../../../sim/services/etcd/checkers/store/schedule.ts';
 
 type Stretch = readonly [number, number];
 interface Job {

@@ -1,10 +1,10 @@
 import { operationOf, type EtcdOperation, type EtcdRequest, type EtcdResponse } from '../plain_history.ts';
 import { describe, expect, it } from 'vitest';
-import { RequiredChanges } from '../../../sim/checkers/store/candidate_order.ts';
-import { KeyFacts } from '../../../sim/checkers/store/key_facts.ts';
-import { ObservedWrites } from '../../../sim/checkers/store/observed_writes.ts';
-import { PackedHistory } from '../../../sim/checkers/store/packed_history.ts';
-import { Slots } from '../../../sim/checkers/store/slots.ts';
+import { RequiredChanges } from '../../../sim/services/etcd/checkers/store/candidate_order.ts';
+import { KeyFacts } from '../../../sim/services/etcd/checkers/store/key_facts.ts';
+import { ObservedWrites } from '../../../sim/services/etcd/checkers/store/observed_writes.ts';
+import { PackedHistory } from '../../../sim/services/etcd/checkers/store/packed_history.ts';
+import { Slots } from '../../../sim/services/etcd/checkers/store/slots.ts';
 import { drawFrom } from '../linearizability/histories.ts';
 import { realStoreHistory } from './real_store.ts';
 

@@ -8,7 +8,7 @@ import {
   type RangeRequest,
 } from '../plain_history.ts';
 import { describe, expect, it } from 'vitest';
-import { requestText } from '../../../sim/checkers/history/call_words.ts';
+import { requestText } from '../../../sim/services/etcd/checkers/history/call_words.ts';
 import { TinyEtcd } from './tiny_etcd.ts';
 
 type Shown = EtcdResponse & { readonly kind: 'range' };

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { nsPerMs } from '../../../core/limits.ts';
-import { judgeRecorded, parseRecorded } from '../../../sim/checkers/judge.ts';
+import { judgeRecorded, parseRecorded } from '../../../sim/api/history_file.ts';
 import { EtcdProcess, hasEtcd } from '../../etcd_process.ts';
 import { type Draw, drawFrom } from '../linearizability/histories.ts';
 

@@ -9,8 +9,8 @@ import type {
   V2Request,
   V2Watch,
   V2WatchEvent,
-} from '../../../sim/checkers/v2/operation.ts';
-import type { V2History } from '../../../sim/checkers/v2/watches.ts';
+} from '../../../sim/services/etcd/checkers/v2/operation.ts';
+import type { V2History } from '../../../sim/services/etcd/checkers/v2/watches.ts';
 import { type Draw, drawFrom } from '../linearizability/histories.ts';
 import { answer, requestOf, viewOf } from './real_v2.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { impossible } from '../../../sim/checkers/linearizability/model.ts';
 import { judgeByModel } from '../../../sim/checkers/linearizability/wing_gong_lowe.ts';
-import { emptyV2, v2Model, type V2State } from '../../../sim/checkers/v2/store.ts';
+import { emptyV2, v2Model, type V2State } from '../../../sim/services/etcd/checkers/v2/store.ts';
 import { drawFrom } from '../linearizability/histories.ts';
 import { realV2History, requestOf } from './real_v2.ts';
 

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { V2NodeView, V2Operation, V2Response } from '../../../sim/checkers/v2/operation.ts';
-import { checkV2 } from '../../../sim/checkers/v2/store.ts';
+import type { V2NodeView, V2Operation, V2Response } from '../../../sim/services/etcd/checkers/v2/operation.ts';
+import { checkV2 } from '../../../sim/services/etcd/checkers/v2/store.ts';
 import { runs } from '../../runs.ts';
 import { realV2History } from './real_v2.ts';
 

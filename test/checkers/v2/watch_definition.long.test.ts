@@ -4,8 +4,8 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { it } from 'vitest';
-import type { V2Operation, V2Watch, V2WatchEvent } from '../../../sim/checkers/v2/operation.ts';
-import { checkV2History } from '../../../sim/checkers/v2/watches.ts';
+import type { V2Operation, V2Watch, V2WatchEvent } from '../../../sim/services/etcd/checkers/v2/operation.ts';
+import { checkV2History } from '../../../sim/services/etcd/checkers/v2/watches.ts';
 import { runs } from '../../runs.ts';
 import type { Draw } from '../linearizability/histories.ts';
 import { expectSame, upTo } from '../objects/definition.ts';

@@ -1,6 +1,6 @@
-import type { V2WatchGuarantee } from '../../../sim/checkers/v2/evidence.ts';
-import type { V2Operation, V2Watch, V2WatchEvent } from '../../../sim/checkers/v2/operation.ts';
-import { checkV2History } from '../../../sim/checkers/v2/watches.ts';
+import type { V2WatchGuarantee } from '../../../sim/services/etcd/checkers/v2/evidence.ts';
+import type { V2Operation, V2Watch, V2WatchEvent } from '../../../sim/services/etcd/checkers/v2/operation.ts';
+import { checkV2History } from '../../../sim/services/etcd/checkers/v2/watches.ts';
 import { runs } from '../../runs.ts';
 import { changed, describeSensitivity, type Mutant, without } from '../mutants.ts';
 import { realV2Watches } from './real_watches.ts';

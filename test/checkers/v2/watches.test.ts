@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { V2Operation, V2Watch, V2WatchEvent } from '../../../sim/checkers/v2/operation.ts';
-import { checkV2History, type V2History } from '../../../sim/checkers/v2/watches.ts';
+import type { V2Operation, V2Watch, V2WatchEvent } from '../../../sim/services/etcd/checkers/v2/operation.ts';
+import { checkV2History, type V2History } from '../../../sim/services/etcd/checkers/v2/watches.ts';
 import { runs } from '../../runs.ts';
 import { realV2Watches } from './real_watches.ts';
 

@@ -1,7 +1,7 @@
 /** Watches by their definition: in some order of the operations the store makes changes of which each watcher was told truly. */
 import { isDeepStrictEqual } from 'node:util';
 import { it } from 'vitest';
-import { checkEtcd } from '../../../sim/checkers/etcd_checks.ts';
+import { checkEtcd } from '../../../sim/services/etcd/checkers/etcd_checks.ts';
 import { runs } from '../../runs.ts';
 import type { Draw } from '../linearizability/histories.ts';
 import { expectSame, upTo } from '../objects/definition.ts';

@@ -1,5 +1,5 @@
 import { fromText } from '../../../core/base/bytes.ts';
-import { inRange } from '../../../sim/checkers/history/etcd_history.ts';
+import { inRange } from '../../../sim/services/etcd/checkers/history/etcd_history.ts';
 import { type Draw, drawFrom } from '../linearizability/histories.ts';
 import type { EtcdHistory, EtcdOperation, WatchEvent, WatchRecord, WatchResponse } from '../plain_history.ts';
 import { realStoreHistory } from '../store/real_store.ts';

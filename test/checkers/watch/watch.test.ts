@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { WatchGuarantee } from '../../../sim/checkers/watches.ts';
+import type { WatchGuarantee } from '../../../sim/services/etcd/checkers/watches.ts';
 import {
   checkStore,
   checkWatches,

@@ -1,5 +1,5 @@
-import type { Changes } from '../../../sim/checkers/store/changes.ts';
-import type { WatchGuarantee } from '../../../sim/checkers/watches.ts';
+import type { Changes } from '../../../sim/services/etcd/checkers/store/changes.ts';
+import type { WatchGuarantee } from '../../../sim/services/etcd/checkers/watches.ts';
 import { runs } from '../../runs.ts';
 import { changed, describeSensitivity, type Mutant, without } from '../mutants.ts';
 import {

@@ -22,26 +22,26 @@ import {
   barrierWorkload,
   participants,
   recipeBarrier,
-} from '../../../scenarios/stories/recipe_barrier.ts';
-import { configWorkload, recipeConfig } from '../../../scenarios/stories/recipe_config.ts';
-import { discoveryWorkload, recipeDiscovery } from '../../../scenarios/stories/recipe_discovery.ts';
+} from '../../../scenarios/etcd/recipe_barrier.ts';
+import { configWorkload, recipeConfig } from '../../../scenarios/etcd/recipe_config.ts';
+import { discoveryWorkload, recipeDiscovery } from '../../../scenarios/etcd/recipe_discovery.ts';
 import {
   electionParts,
   electionWorkload,
   recipeElection,
-} from '../../../scenarios/stories/recipe_election.ts';
-import { recipeLock } from '../../../scenarios/stories/recipe_lock.ts';
-import { mirrorWorkload, recipeMirror } from '../../../scenarios/stories/recipe_mirror.ts';
-import { namespaceWorkload, recipeNamespace } from '../../../scenarios/stories/recipe_namespace.ts';
-import { recipePriorityQueue } from '../../../scenarios/stories/recipe_priority_queue.ts';
-import { recipeQueue } from '../../../scenarios/stories/recipe_queue.ts';
-import { metadataWorkload, recipeSelfMetadata } from '../../../scenarios/stories/recipe_self_metadata.ts';
-import { bankWorkload, recipeStm } from '../../../scenarios/stories/recipe_stm.ts';
+} from '../../../scenarios/etcd/recipe_election.ts';
+import { recipeLock } from '../../../scenarios/etcd/recipe_lock.ts';
+import { mirrorWorkload, recipeMirror } from '../../../scenarios/etcd/recipe_mirror.ts';
+import { namespaceWorkload, recipeNamespace } from '../../../scenarios/etcd/recipe_namespace.ts';
+import { recipePriorityQueue } from '../../../scenarios/etcd/recipe_priority_queue.ts';
+import { recipeQueue } from '../../../scenarios/etcd/recipe_queue.ts';
+import { metadataWorkload, recipeSelfMetadata } from '../../../scenarios/etcd/recipe_self_metadata.ts';
+import { bankWorkload, recipeStm } from '../../../scenarios/etcd/recipe_stm.ts';
 import { withoutGaps } from '../../../scenarios/workloads/recipes.ts';
 import { lockParts, lockWorkload } from '../../../scenarios/workloads/recipes_lock.ts';
 import { fifoQueue, queueWorkload } from '../../../scenarios/workloads/recipes_queue.ts';
-import { runScenario } from '../../../sim/etcd/run.ts';
-import type { Scenario, Workload } from '../../../sim/etcd/scenario.ts';
+import { runScenario } from '../../../sim/services/etcd/run.ts';
+import type { Scenario, Workload } from '../../../sim/services/etcd/scenario.ts';
 import { isThorough } from '../../runs.ts';
 
 /** Runs are shorter than the scenarios', for tests are to be quick. */

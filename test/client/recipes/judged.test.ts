@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { bytes } from '../../../core/client/keys.ts';
 import { done, failure } from '../../../core/client/recipes/attempt.ts';
-import { recipeConfig } from '../../../scenarios/stories/recipe_config.ts';
-import { recipeLock } from '../../../scenarios/stories/recipe_lock.ts';
+import { recipeConfig } from '../../../scenarios/etcd/recipe_config.ts';
+import { recipeLock } from '../../../scenarios/etcd/recipe_lock.ts';
 import { lockParts, lockWorkload } from '../../../scenarios/workloads/recipes_lock.ts';
-import { runScenario } from '../../../sim/etcd/run.ts';
-import type { Scenario } from '../../../sim/etcd/scenario.ts';
+import { runScenario } from '../../../sim/services/etcd/run.ts';
+import type { Scenario } from '../../../sim/services/etcd/scenario.ts';
 import type { Observed } from '../../../sim/run/scenario.ts';
 
 /** Nothing goes wrong, and each client says three times that it is there. */

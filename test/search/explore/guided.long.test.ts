@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { crashStorm } from '../../../scenarios/stories/crash_storm.ts';
-import { etcd, type RunRequest, runScenario } from '../../../sim/etcd/run.ts';
+import { crashStorm } from '../../../scenarios/etcd/crash_storm.ts';
+import { etcd, type RunRequest, runScenario } from '../../../sim/services/etcd/run.ts';
 import { checkInterventions } from '../../../sim/faults/check.ts';
 import { coverageOf, exploreGuided, mutated } from '../../../sim/search/guided.ts';
 import { RandomStream } from '../../../sim/world/random.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { etcd, type RunRequest, runScenario } from '../../../sim/etcd/run.ts';
+import { etcd, type RunRequest, runScenario } from '../../../sim/services/etcd/run.ts';
 import { caseOf, foundIn, runCandidate, type RunsAtOnce } from '../../../sim/search/candidates.ts';
 import { shrink } from '../../../sim/search/shrink.ts';
 import { red } from './tiny.ts';

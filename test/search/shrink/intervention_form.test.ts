@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { leaderIsolated } from '../../../scenarios/stories/leader_isolated.ts';
-import { openRun, runScenario } from '../../../sim/etcd/run.ts';
+import { leaderIsolated } from '../../../scenarios/etcd/leader_isolated.ts';
+import { openRun, runScenario } from '../../../sim/services/etcd/run.ts';
 import { checkInterventions, InterventionError, interventionsFrom } from '../../../sim/faults/check.ts';
 import type { Intervention } from '../../../sim/faults/intervention.ts';
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { findScenario } from '../../../scenarios/catalogue.ts';
-import { runScenario } from '../../../sim/etcd/run.ts';
-import type { Scenario } from '../../../sim/etcd/scenario.ts';
+import { runScenario } from '../../../sim/services/etcd/run.ts';
+import type { Scenario } from '../../../sim/services/etcd/scenario.ts';
 import { caseOf } from '../../../sim/search/candidates.ts';
 import { leftInWords, loadCalls } from '../../../sim/search/shrunk_words.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { mixedRegisters, registers } from '../../../scenarios/workloads/registers.ts';
-import { runScenario } from '../../../sim/etcd/run.ts';
-import type { Scenario } from '../../../sim/etcd/scenario.ts';
+import { runScenario } from '../../../sim/services/etcd/run.ts';
+import type { Scenario } from '../../../sim/services/etcd/scenario.ts';
 import { rangesOf } from '../../../sim/search/candidates.ts';
 import { loadCalls } from '../../../sim/search/shrunk_words.ts';
 import { decodeRunFile, encodeRunFile } from '../../../sim/trace/codec.ts';

@@ -1,5 +1,5 @@
 import { mixedRegisters, registers } from '../../../scenarios/workloads/registers.ts';
-import type { Scenario } from '../../../sim/etcd/scenario.ts';
+import type { Scenario } from '../../../sim/services/etcd/scenario.ts';
 
 /** Small enough to be run a hundred times in a second. */
 export const tiny: Scenario = {

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { findScenario } from '../../../scenarios/catalogue.ts';
-import { leftText } from '../../../scenarios/cli/format.ts';
-import { type Campaign, progressLine, runCampaign } from '../../../scenarios/cli/swarm.ts';
-import type { RunAnswer, Runner } from '../../../scenarios/cli/swarm_runs.ts';
-import type { Scenario } from '../../../sim/etcd/scenario.ts';
+import { leftText } from '../../../sim/api/format.ts';
+import { type Campaign, progressLine, runCampaign } from '../../../cli/swarm.ts';
+import type { RunAnswer, Runner } from '../../../sim/api/swarm_runs.ts';
+import type { Scenario } from '../../../sim/services/etcd/scenario.ts';
 import type { SwarmRun } from '../../../sim/search/swarm.ts';
 import { failing, result } from './results.ts';
 

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { findScenario } from '../../../scenarios/catalogue.ts';
-import { runOne, ThreadRunner } from '../../../scenarios/cli/swarm_runs.ts';
-import type { Scenario } from '../../../sim/etcd/scenario.ts';
+import { runOne, ThreadRunner } from '../../../sim/api/swarm_runs.ts';
+import type { Scenario } from '../../../sim/services/etcd/scenario.ts';
 import { installIn, writeJavaScript } from './my_scenario.ts';
 
 let folder = '';

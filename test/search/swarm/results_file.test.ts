@@ -2,10 +2,10 @@ import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { UsageError } from '../../../scenarios/cli/mistakes.ts';
-import { resultsPath } from '../../../scenarios/cli/swarm.ts';
-import { collect, exitCodeOf, summary, swarmPage } from '../../../scenarios/cli/swarm_report.ts';
-import { readResults, ResultsWriter, type SessionLine } from '../../../scenarios/cli/swarm_results.ts';
+import { UsageError } from '../../../sim/api/errors.ts';
+import { resultsPath } from '../../../cli/swarm.ts';
+import { collect, exitCodeOf, summary, swarmPage } from '../../../cli/swarm_report.ts';
+import { readResults, ResultsWriter, type SessionLine } from '../../../cli/swarm_results.ts';
 import { failing, result } from './results.ts';
 
 const session: SessionLine = {

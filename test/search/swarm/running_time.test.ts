@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { afterRunning } from '../../../scenarios/cli/swarm_runs.ts';
+import { afterRunning } from '../../../sim/api/swarm_runs.ts';
 
 beforeEach(() => vi.useFakeTimers());
 afterEach(() => vi.useRealTimers());

@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { findScenario } from '../../../scenarios/catalogue.ts';
-import { corpusPath, runSimTest, type SimTestOptions } from '../../../scenarios/cli/sim_test.ts';
-import { simTest } from '../../../scenarios/cli/vitest.ts';
+import { corpusPath, runSimTest, type SimTestOptions } from '../../../cli/sim_test.ts';
+import { simTest } from '../../../cli/vitest.ts';
 import { mixedRegisters, registers } from '../../../scenarios/workloads/registers.ts';
-import type { Scenario } from '../../../sim/etcd/scenario.ts';
+import type { Scenario } from '../../../sim/services/etcd/scenario.ts';
 
 const started: string[] = [];
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { nsPerMs } from '../../../core/limits.ts';
-import { crashStorm } from '../../../scenarios/stories/crash_storm.ts';
-import { etcd, openRun, type OpenRun, type RunRequest, runScenario } from '../../../sim/etcd/run.ts';
+import { crashStorm } from '../../../scenarios/etcd/crash_storm.ts';
+import { etcd, openRun, type OpenRun, type RunRequest, runScenario } from '../../../sim/services/etcd/run.ts';
 import type { Intervention } from '../../../sim/faults/intervention.ts';
 import { forkedList, ForkError, forkRun, type Rest, Timeline } from '../../../sim/search/timeline.ts';
 import { encodeRunFile } from '../../../sim/trace/codec.ts';

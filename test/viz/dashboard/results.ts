@@ -1,4 +1,4 @@
-import type { SessionLine } from '../../../scenarios/cli/swarm_results.ts';
+import type { SessionLine } from '../../../cli/swarm_results.ts';
 import type { SwarmResult } from '../../../sim/search/swarm.ts';
 
 export const session: SessionLine = {

@@ -1,0 +1,309 @@
+/**
+ * `check perf` and `check datascale`: a load of writes, and whether the cluster kept up with it. The n-th write begins n / rate seconds after the
+ * first, however long the others take, so that a slow cluster is seen in the times.
+ */
+import { randomBytes } from 'node:crypto';
+import { get as getPlain, type IncomingMessage } from 'node:http';
+import { get as getSecure } from 'node:https';
+import { fromBytes, fromText } from '../../core/base/bytes.ts';
+import { prefixEnd } from '../../core/client/keys.ts';
+import { reasonOf } from '../../core/serve/config/errors.ts';
+import { CallFailure, type CtlClient } from './client.ts';
+import type { Ctl, CtlCommand } from './command.ts';
+import { clientTlsOf, parseEndpoint, tlsChoiceOf } from './connection.ts';
+import { ctlExit, CtlFailure } from './failure.ts';
+import { boolFlag, type FlagSpec, textFlag } from './flags.ts';
+import { goDuration } from './output.ts';
+
+const mebibyte = 1024 * 1024;
+
+function checkFlags(prefix: string, loads: string): readonly FlagSpec[] {
+  return [
+    boolFlag('auto-compact', 'give up the history up to the last write afterwards'),
+    boolFlag('auto-defrag', 'rewrite the databases without their free pages afterwards'),
+    textFlag('load', loads, 's'),
+    textFlag('prefix', 'what the keys that are written begin with', prefix),
+  ];
+}
+
+const loadNames: Readonly<Record<string, string>> = {
+  small: 's',
+  medium: 'm',
+  large: 'l',
+  xLarge: 'xl',
+};
+
+function loadOf<Load>(ctl: Ctl, loads: Readonly<Record<string, Load>>): Load {
+  const given = ctl.flags.text('load');
+  const load = loads[loadNames[given] ?? given];
+  if (load === undefined) throw new CtlFailure(ctlExit.badFeature, `unknown load option ${given}`);
+  return load;
+}
+
+/** The keys of a check are deleted afterwards, so there may be none that are somebody's. */
+async function checkNoKeys(client: CtlClient, prefix: string): Promise<void> {
+  const key = fromText(prefix);
+  const { kvs } = await client.call('range', { key, range_end: prefixEnd(key), limit: 1 });
+  if (kvs.length > 0)
+    throw new CtlFailure(
+      ctlExit.invalidInput,
+      `prefix ${JSON.stringify(prefix)} has keys. Delete with etcdctl del --prefix ${prefix} first`,
+    );
+}
+
+/** Deletes what was written, and what else the flags ask for. */
+async function clearUp(ctl: Ctl, client: CtlClient, prefix: string): Promise<void> {
+  const key = fromText(prefix);
+  const { header } = await client.call('delete_range', { key, range_end: prefixEnd(key) });
+  const { revision } = header;
+  if (ctl.flags.isSet('auto-compact')) {
+    ctl.say(`Compacting with revision ${revision}`);
+    await client.call('compact', { revision, physical: true });
+    ctl.say(`Compacted with revision ${revision}`);
+  }
+  if (!ctl.flags.isSet('auto-defrag')) return;
+  for (const endpoint of ctl.endpoints) {
+    ctl.say(`Defragmenting ${JSON.stringify(endpoint)}`);
+    const one = await ctl.connect({ endpoints: [endpoint] });
+    await one.call('defragment', {});
+    one.close();
+    ctl.say(`Defragmented ${JSON.stringify(endpoint)}`);
+  }
+}
+
+function perfCommand(loads: Readonly<Record<string, CheckLoad>>): CtlCommand {
+  return {
+    name: 'check perf',
+    usage: '[flags]',
+    summary:
+      'writes for a minute and tells whether the cluster kept up: writes a second, the slowest, the spread',
+    flags: checkFlags('/etcdctl-check-perf/', 'writes a second: s 150, m 1000, l 8000, xl 15000'),
+    async run(ctl) {
+      const load = loadOf(ctl, loads);
+      const prefix = ctl.flags.text('prefix');
+      const client = await ctl.connect();
+      await checkNoKeys(client, prefix);
+      const result = await runLoad(ctl, prefix, load);
+      await clearUp(ctl, client, prefix);
+      const { lines, passed } = verdictOf(result, load.writesPerSecond);
+      for (const line of lines) ctl.say(line);
+      ctl.say(passed ? 'PASS' : 'FAIL');
+      if (!passed) throw new CtlFailure(ctlExit.error, '');
+    },
+  };
+}
+
+const datascale: CtlCommand = {
+  name: 'check datascale',
+  usage: '[flags]',
+  summary: 'writes pairs and tells how much more memory the first endpoint then takes',
+  flags: checkFlags('/etcdctl-check-datascale/', 'pairs: s 10000, m 100000, l 1000000, xl 3000000'),
+  async run(ctl) {
+    const load = loadOf(ctl, dataLoads);
+    const prefix = ctl.flags.text('prefix');
+    const client = await ctl.connect();
+    await checkNoKeys(client, prefix);
+    const before = await residentBytes(ctl);
+    const { writes, writers, valueBytes } = load;
+    ctl.say(
+      `Start data scale check for work load [${writes} key-value pairs, ${valueBytes} bytes per key-value, ${writers} concurrent clients].`,
+    );
+    const { failures } = await runLoad(ctl, prefix, load);
+    const after = await residentBytes(ctl);
+    await clearUp(ctl, client, prefix);
+    if (failures.size > 0) {
+      ctl.say('FAIL: too many errors');
+      for (const [text, count] of failures) ctl.say(`FAIL: ERROR(${text}) -> ${count}`);
+      throw new CtlFailure(ctlExit.error, '');
+    }
+    const used = ((after - before) / mebibyte).toFixed(2);
+    ctl.say(`PASS: Approximate system memory used : ${used} MB.`);
+  },
+};
+
+/** With other loads for tests, which have no minute. */
+export function checkCommands(loads: Readonly<Record<string, CheckLoad>> = perfLoads): readonly CtlCommand[] {
+  return [perfCommand(loads), datascale];
+}
+
+/** What a check writes. */
+interface CheckLoad {
+  /** Who write at the same time. */
+  readonly writers: number;
+  readonly valueBytes: number;
+  /** At most so many a second; Infinity: as fast as it goes. */
+  readonly writesPerSecond: number;
+  /** It ends after so many writes, or when the time is up. */
+  readonly writes: number;
+  readonly durationMs: number;
+}
+
+const minuteMs = 60_000;
+
+function perf(writesPerSecond: number, writers: number): CheckLoad {
+  return { writers, valueBytes: 1024, writesPerSecond, writes: Infinity, durationMs: minuteMs };
+}
+
+function data(writes: number, writers: number): CheckLoad {
+  return { writers, valueBytes: 1024, writesPerSecond: Infinity, writes, durationMs: Infinity };
+}
+
+/** etcdctl's. */
+const perfLoads: Readonly<Record<string, CheckLoad>> = {
+  s: perf(150, 50),
+  m: perf(1000, 200),
+  l: perf(8000, 500),
+  xl: perf(15_000, 1000),
+};
+
+const dataLoads: Readonly<Record<string, CheckLoad>> = {
+  s: data(10_000, 50),
+  m: data(100_000, 100),
+  l: data(1_000_000, 500),
+  xl: data(3_000_000, 1000),
+};
+
+interface LoadResult {
+  readonly tookMs: number;
+  /** Of the writes that succeeded. */
+  readonly latenciesMs: readonly number[];
+  /** How often a write failed for each reason. */
+  readonly failures: ReadonlyMap<string, number>;
+}
+
+/** HTTP/2 takes about a hundred requests at a time on one connection. */
+const writersPerConnection = 50;
+const barEveryMs = 200;
+const millisecondsPerSecond = 1000;
+
+/** Writes, and draws how far it is. */
+async function runLoad(ctl: Ctl, prefix: string, load: CheckLoad): Promise<LoadResult> {
+  const clients: CtlClient[] = [];
+  for (let count = 0; count < load.writers; count += writersPerConnection) clients.push(await ctl.connect());
+  const startedMs = performance.now();
+  const elapsedMs = (): number => performance.now() - startedMs;
+  const latenciesMs: number[] = [];
+  const failures = new Map<string, number>();
+  let begun = 0;
+  const write = async (writer: number): Promise<void> => {
+    const client = clients[Math.floor(writer / writersPerConnection)] as CtlClient;
+    while (begun < load.writes) {
+      const number = begun++;
+      const dueMs = (number * millisecondsPerSecond) / load.writesPerSecond;
+      if (dueMs >= load.durationMs) return;
+      if (dueMs > elapsedMs()) await new Promise((resolve) => setTimeout(resolve, dueMs - elapsedMs()));
+      if (elapsedMs() >= load.durationMs) return;
+      const value = fromBytes(randomBytes(load.valueBytes));
+      const sentMs = performance.now();
+      try {
+        await client.call('put', { key: fromText(`${prefix}${number}`), value });
+        latenciesMs.push(performance.now() - sentMs);
+      } catch (error) {
+        if (!(error instanceof CallFailure)) throw error;
+        failures.set(error.message, (failures.get(error.message) ?? 0) + 1);
+      }
+    }
+  };
+  const bar = progressBar(ctl, load, elapsedMs, () => latenciesMs.length);
+  const timer = setInterval(() => bar(false), barEveryMs);
+  try {
+    await Promise.all(Array.from({ length: load.writers }, (_, writer) => write(writer)));
+  } finally {
+    clearInterval(timer);
+    for (const client of clients) client.close();
+  }
+  bar(true);
+  return { tookMs: elapsedMs(), latenciesMs, failures };
+}
+
+/** ` 3 / 60    5.00% 00m57s`: seconds, or writes if their number is given. */
+function progressBar(
+  ctl: Ctl,
+  load: CheckLoad,
+  elapsedMs: () => number,
+  writes: () => number,
+): (isLast: boolean) => void {
+  const isTimed = Number.isFinite(load.durationMs);
+  const all = isTimed ? load.durationMs / millisecondsPerSecond : load.writes;
+  return (isLast) => {
+    const soFar = isTimed ? Math.floor(elapsedMs() / millisecondsPerSecond) : writes();
+    const count = isLast ? all : Math.min(all, soFar);
+    const percent = ((count * 100) / all).toFixed(2).padStart(7);
+    const seconds = Math.round(elapsedMs() / millisecondsPerSecond);
+    const end = isLast ? ` ${goDuration(seconds * millisecondsPerSecond)}\n` : '';
+    ctl.io.out(fromText(`\r ${count} / ${all} ${percent}%${end}`));
+  };
+}
+
+/** etcdctl's bounds. */
+const throughputShareMin = 0.9;
+const slowestSecondsMax = 0.5;
+const deviationSecondsMax = 0.1;
+
+/** Whether the cluster kept up, in etcdctl's words. */
+export function verdictOf(
+  { tookMs, latenciesMs, failures }: LoadResult,
+  writesPerSecond: number,
+): { readonly lines: readonly string[]; readonly passed: boolean } {
+  const lines: string[] = [];
+  let passed = true;
+  const judge = (isGood: boolean, good: string, bad: string): void => {
+    lines.push(isGood ? `PASS: ${good}` : `FAIL: ${bad}`);
+    passed &&= isGood;
+  };
+  if (failures.size > 0) {
+    judge(false, '', 'too many errors');
+    for (const [text, count] of failures) lines.push(`FAIL: ERROR(${text}) -> ${count}`);
+  }
+  const perSecond = (latenciesMs.length * 1000) / tookMs;
+  const shown = `${Math.floor(perSecond) + 1} writes/s`;
+  const isFast = perSecond / writesPerSecond > throughputShareMin;
+  judge(isFast, `Throughput is ${shown}`, `Throughput too low: ${shown}`);
+  const slowest = latenciesMs.reduce((most, one) => Math.max(most, one), 0) / 1000;
+  const slow = `${slowest.toFixed(6)}s`;
+  judge(
+    slowest <= slowestSecondsMax,
+    `Slowest request took ${slow}`,
+    `Slowest request took too long: ${slow}`,
+  );
+  const deviation = deviationMs(latenciesMs) / 1000;
+  const spread = `${deviation.toFixed(6)}s`;
+  judge(deviation <= deviationSecondsMax, `Stddev is ${spread}`, `Stddev too high: ${spread}`);
+  return { lines, passed };
+}
+
+/** The standard deviation. */
+function deviationMs(values: readonly number[]): number {
+  if (values.length === 0) return 0;
+  const mean = values.reduce((sum, one) => sum + one, 0) / values.length;
+  return Math.sqrt(values.reduce((sum, one) => sum + (one - mean) ** 2, 0) / values.length);
+}
+
+const metric = 'process_resident_memory_bytes';
+
+/** Memory of the first endpoint's process, as its /metrics tell. Rejects with CtlFailure. */
+async function residentBytes(ctl: Ctl): Promise<number> {
+  const [endpoint = ''] = ctl.endpoints;
+  const { target, isSecure } = parseEndpoint(endpoint);
+  const url = `${isSecure === true ? 'https' : 'http'}://${target.replace(/^dns:/, '')}/metrics`;
+  const failed = (reason: string): CtlFailure => new CtlFailure(ctlExit.error, `${url}: ${reason}`);
+  const text = await new Promise<string>((resolve, reject) => {
+    const read = (response: IncomingMessage): void => {
+      let body = '';
+      response.setEncoding('utf8');
+      response.on('data', (part: string) => void (body += part));
+      response.on('end', () => resolve(body));
+    };
+    const timeout = ctl.commandTimeoutMs;
+    const request =
+      isSecure === true
+        ? getSecure(url, { timeout, ...clientTlsOf(tlsChoiceOf(ctl.flags)) }, read)
+        : getPlain(url, { timeout }, read);
+    request.on('timeout', () => request.destroy(new Error('no answer in time')));
+    request.on('error', (error) => reject(failed(reasonOf(error))));
+  });
+  const found = text.split('\n').find((line) => line.startsWith(`${metric} `));
+  const value = Number(found?.slice(metric.length) ?? NaN);
+  if (!Number.isFinite(value)) throw failed(`expected ${metric}, found none`);
+  return value;
+}

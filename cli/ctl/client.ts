@@ -1,0 +1,293 @@
+/**
+ * The client of core/client on real connections: which member is asked, what is tried again and how a watch goes on is decided there, as in a
+ * simulation. Here its ports are gRPC and the machine's clock, and its scripts are run by promises.
+ */
+import type { ClientDuplexStream } from '@grpc/grpc-js';
+import { errorOfText, type ErrorResponse, errors, grpcCodes } from '../../core/api/errors.ts';
+import type { LeaseKeepAliveResponse } from '../../core/api/lease.ts';
+import {
+  type ClientRequest,
+  type RequestBodies,
+  type RequestKind,
+  type ResponseBodies,
+  rpcs,
+  watchRpc,
+} from '../../core/api/rpcs.ts';
+import type { WatchRequest, WatchResponse } from '../../core/api/watch.ts';
+import { bodyOf, requestOf, responseOf, rpcOf } from '../../core/api/wire.ts';
+import { assertDefined } from '../../core/base/assert.ts';
+import { type ByteString, fromText } from '../../core/base/bytes.ts';
+import { type NodeId, nodeId, type RequestId } from '../../core/base/ids.ts';
+import { type EtcdClient, etcdClient, type Outcome, type Task } from '../../core/client/api.ts';
+import type { ClientObserver, ClientPorts, WaitId } from '../../core/client/calls.ts';
+import { Client } from '../../core/client/client.ts';
+import type { StreamId } from '../../core/ports.ts';
+import { codeNames } from '../../core/serve/endpoints/grpc_server.ts';
+import { RealClock, systemRandom } from '../../core/serve/host/ports.ts';
+import {
+  Channel,
+  credentialsFor,
+  type Endpoint,
+  errorOf,
+  parseEndpoint,
+  type TlsChoice,
+} from './connection.ts';
+import { ctlExit, CtlFailure } from './failure.ts';
+
+interface ConnectOptions {
+  readonly endpoints: readonly string[];
+  readonly tls: TlsChoice;
+  readonly dialTimeoutMs: number;
+  readonly commandTimeoutMs: number;
+  readonly keepaliveMs: number;
+  readonly keepaliveTimeoutMs: number;
+  readonly observer?: ClientObserver;
+}
+
+/** A request or a script may end with this: why it failed, in the words of etcd's client. */
+export class CallFailure extends Error {
+  override readonly name = 'CallFailure';
+  /** The member's own words; null if none answered. */
+  readonly memberText: string | null;
+
+  constructor(outcome: Exclude<Outcome<never>, { readonly status: 'ok' }>) {
+    super(errorText(outcome.error));
+    this.memberText = outcome.error?.message ?? null;
+  }
+}
+
+/** The client of core/client, with its rules of failover and retry, on real connections. Scripts run on it as in a simulation. */
+export class CtlClient {
+  readonly endpoints: readonly Endpoint[];
+  /** For scripts. */
+  readonly api: EtcdClient = etcdClient(systemRandom);
+  private readonly client: Client;
+  private readonly ports: GrpcPorts;
+  private readonly channels: ReadonlyMap<NodeId, Channel>;
+  private readonly waiting = new Map<WaitId, (answer: unknown) => void>();
+  private token: ByteString | undefined;
+
+  /** Throws CtlFailure if the files of TLS can't be used. Connections are made when they are needed. */
+  constructor(options: ConnectOptions) {
+    const { dialTimeoutMs, keepaliveMs, keepaliveTimeoutMs, commandTimeoutMs: timeoutMs } = options;
+    this.endpoints = options.endpoints.map(parseEndpoint);
+    if (this.endpoints.length === 0) throw new CtlFailure(ctlExit.badConnection, 'no endpoints provided');
+    const shared = { dialTimeoutMs, keepaliveMs, keepaliveTimeoutMs };
+    this.channels = new Map(
+      this.endpoints.map((endpoint, position) => {
+        const credentials = credentialsFor(endpoint, options.tls);
+        return [
+          nodeId(position + 1),
+          new Channel({ ...shared, target: endpoint.target, credentials }),
+        ] as const;
+      }),
+    );
+    this.ports = new GrpcPorts(this.channels, (wait, answer) => this.resume(wait, answer));
+    this.client = new Client(
+      this.ports,
+      { endpoints: [...this.channels.keys()], timeoutMs },
+      options.observer ?? null,
+    );
+    this.ports.serve(this.client);
+  }
+
+  private resume(wait: WaitId, answer: unknown): void {
+    const resolve = this.waiting.get(wait);
+    this.waiting.delete(wait);
+    resolve?.(answer);
+  }
+
+  /** Runs a script. */
+  async run<Result>(task: Task<Result>): Promise<Result> {
+    let next = task.next();
+    while (next.done !== true) {
+      const begun = this.client.begin(next.value);
+      const answer = begun.done
+        ? begun.answer
+        : await new Promise((resolve) => this.waiting.set(begun.wait, resolve));
+      next = task.next(answer);
+    }
+    return next.value;
+  }
+
+  /** Rejects with CallFailure. */
+  async call<Kind extends RequestKind>(kind: Kind, body: RequestBodies[Kind]): Promise<ResponseBodies[Kind]> {
+    const outcome = await this.run(this.api.call(requestOf(kind, body)));
+    if (outcome.status !== 'ok') throw new CallFailure(outcome);
+    return (outcome.response as unknown as Readonly<Record<Kind, ResponseBodies[Kind]>>)[kind];
+  }
+
+  /** Is this user from now on; where nobody needs to be a user, nothing happens. Rejects with CtlFailure. */
+  async signIn(name: string, password: string): Promise<void> {
+    try {
+      const { token } = await this.call('authenticate', {
+        name: fromText(name),
+        password: fromText(password),
+      });
+      this.token = token;
+    } catch (error) {
+      if (!(error instanceof CallFailure)) throw error;
+      if (error.memberText === errors.authNotEnabled.message) return;
+      throw new CtlFailure(ctlExit.badConnection, error.message);
+    }
+  }
+
+  /** The connection to the only endpoint, for what is no call, and the token for it. Null: there is no connection. */
+  direct(): Promise<{ readonly channel: Channel; readonly token: ByteString | undefined } | null> {
+    const channel = assertDefined(this.channels.get(nodeId(1)), 'the first channel');
+    const { token } = this;
+    return new Promise((resolve) =>
+      channel.connect((connected) => resolve(connected ? { channel, token } : null)),
+    );
+  }
+
+  close(): void {
+    this.ports.close();
+  }
+}
+
+type WatchCall = ClientDuplexStream<WatchRequest, WatchResponse>;
+
+/** The real world of a client: members over gRPC, the machine's clock. */
+class GrpcPorts implements ClientPorts {
+  readonly clock: RealClock;
+  readonly random = systemRandom;
+  private readonly channels: ReadonlyMap<NodeId, Channel>;
+  private readonly onResume: (wait: WaitId, answer: unknown) => void;
+  private readonly streams = new Map<StreamId, { call: WatchCall | null; readonly unsent: WatchRequest[] }>();
+  private client: Client | null = null;
+  private nextStream = 1;
+
+  constructor(channels: ReadonlyMap<NodeId, Channel>, onResume: (wait: WaitId, answer: unknown) => void) {
+    this.channels = channels;
+    this.onResume = onResume;
+    this.clock = new RealClock((token) => this.to.onTimer(token));
+  }
+
+  /** Who hears of what comes back. */
+  serve(client: Client): void {
+    this.client = client;
+  }
+
+  private get to(): Client {
+    return assertDefined(this.client, 'the client of these ports');
+  }
+
+  private channel(node: NodeId): Channel {
+    return assertDefined(this.channels.get(node), `the channel of endpoint ${node}`);
+  }
+
+  send(node: NodeId, attempt: RequestId, request: ClientRequest, token: ByteString | undefined): void {
+    const channel = this.channel(node);
+    channel.connect((connected) => {
+      if (this.client === null) return;
+      if (!connected) this.to.onRefused(attempt);
+      else if (request.kind === 'lease_keep_alive') this.keepAlive(channel, attempt, request, token);
+      else this.call(channel, attempt, request, token);
+    });
+  }
+
+  private call(
+    channel: Channel,
+    attempt: RequestId,
+    request: ClientRequest,
+    token: ByteString | undefined,
+  ): void {
+    channel.unary(rpcOf(request.kind), bodyOf(request), token, (answer, failed) => {
+      if (this.client === null) return;
+      this.to.onResponse(attempt, failed ? (answer as ErrorResponse) : responseOf(request.kind, answer));
+    });
+  }
+
+  /** A stream in gRPC, of which each renewal here is one. */
+  private keepAlive(
+    channel: Channel,
+    attempt: RequestId,
+    { lease_keep_alive: body }: Extract<ClientRequest, { kind: 'lease_keep_alive' }>,
+    token: ByteString | undefined,
+  ): void {
+    const call = channel.duplex(rpcs.lease_keep_alive, token);
+    call.once('data', (answer: LeaseKeepAliveResponse) => {
+      call.end();
+      if (this.client !== null) this.to.onResponse(attempt, responseOf('lease_keep_alive', answer));
+    });
+    call.once('error', (error) => {
+      if (this.client !== null) this.to.onResponse(attempt, errorOf(error));
+    });
+    call.write(body);
+  }
+
+  // --- watches
+
+  openStream(node: NodeId, _window: number, token: ByteString | undefined): StreamId {
+    const id = this.nextStream++;
+    this.streams.set(id, { call: null, unsent: [] });
+    const channel = this.channel(node);
+    channel.connect((connected) => {
+      const stream = this.streams.get(id);
+      if (stream === undefined || this.client === null) return;
+      if (!connected) {
+        this.lost(id);
+        return;
+      }
+      const call = channel.duplex(watchRpc, token);
+      stream.call = call;
+      call.on('data', (answer: WatchResponse) => {
+        if (this.streams.has(id)) this.to.onStreamResponse(id, answer);
+      });
+      call.on('end', () => this.lost(id));
+      call.on('error', () => this.lost(id));
+      for (const request of stream.unsent) call.write(request);
+    });
+    return id;
+  }
+
+  private lost(id: StreamId): void {
+    if (this.streams.delete(id) && this.client !== null) this.to.onStreamClosed(id);
+  }
+
+  sendStream(id: StreamId, request: WatchRequest): void {
+    const stream = this.streams.get(id);
+    if (stream === undefined) return;
+    if (stream.call === null) stream.unsent.push(request);
+    else stream.call.write(request);
+  }
+
+  /** HTTP/2's own windows do that. */
+  takeStream(): void {}
+
+  closeStream(id: StreamId): void {
+    const stream = this.streams.get(id);
+    this.streams.delete(id);
+    stream?.call?.cancel();
+  }
+
+  // --- scripts
+
+  resume(wait: WaitId, answer: unknown): void {
+    this.onResume(wait, answer);
+  }
+
+  /** Nothing comes in or goes out any more. */
+  close(): void {
+    this.client = null;
+    this.clock.stop();
+    for (const channel of this.channels.values()) channel.close();
+  }
+}
+
+/** Of etcd's texts those that its client does not know, and shows with their code. */
+const unknownToClients = new Set<string>(
+  [errors.noPasswordUser, errors.tokenVerifyOnly, errors.timeoutLeaderTransfer, errors.proposalDropped].map(
+    ({ message }) => message,
+  ),
+);
+
+/** Why a request failed, as etcd's client says it. Null: nobody answered in time. */
+export function errorText(error: ErrorResponse | null): string {
+  if (error === null || error.code === grpcCodes.DEADLINE_EXCEEDED) return 'context deadline exceeded';
+  const { code, message } = error;
+  if (errorOfText(message) !== null && !unknownToClients.has(message)) return message;
+  const name = codeNames[code] ?? `Code(${code})`;
+  return `rpc error: code = ${name} desc = ${message}`;
+}

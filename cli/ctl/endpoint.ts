@@ -1,0 +1,372 @@
+/** What is asked of each endpoint on its own: `endpoint health`, `status` and `hashkv`, `defrag`; and `alarm` and `move-leader`. */
+import { errors } from '../../core/api/errors.ts';
+import { quote } from '../../core/api/json.ts';
+import * as schema from '../../core/api/maintenance.ts';
+import type { AlarmResponse, HashKVResponse, StatusResponse } from '../../core/api/maintenance.ts';
+import { type ByteString, emptyByteString, fromText, toText } from '../../core/base/bytes.ts';
+import { CallFailure, type CtlClient } from './client.ts';
+import type { Ctl, CtlCommand } from './command.ts';
+import { defragmentDirectory } from './data_directory.ts';
+import { badArgs, ctlExit, CtlFailure } from './failure.ts';
+import { boolFlag, int64Flag, parseUint64, textFlag } from './flags.ts';
+import {
+  fieldLine,
+  goDuration,
+  headerFields,
+  hexId,
+  humanBytes,
+  join,
+  lines,
+  messageToGoJson,
+  quotedFieldLine,
+  type Shown,
+  shownMessage,
+  tableOf,
+} from './output.ts';
+import { readValue } from './words.ts';
+
+const clusterFlag = boolFlag('cluster', 'all endpoints that the members tell of');
+
+/** --endpoints, or those that the members tell of. */
+async function endpointsOf(ctl: Ctl): Promise<readonly string[]> {
+  if (!ctl.flags.isSet('cluster')) return ctl.endpoints;
+  const client = await ctl.connect();
+  const { members } = await client.call('member_list', {});
+  return members.flatMap(({ clientURLs }) => clientURLs.map(toText));
+}
+
+/** Asks one endpoint and no other. */
+async function callOne<Answer>(
+  ctl: Ctl,
+  endpoint: string,
+  use: (client: CtlClient) => Promise<Answer>,
+): Promise<Answer> {
+  const client = await ctl.connect({ endpoints: [endpoint] });
+  try {
+    return await use(client);
+  } finally {
+    client.close();
+  }
+}
+
+/** Asks one after the other; failures go to stderr; `failure` is the last one. */
+async function callEach<Answer>(
+  ctl: Ctl,
+  failureText: (endpoint: string) => string,
+  use: (client: CtlClient, endpoint: string) => Promise<Answer>,
+): Promise<{ readonly answers: readonly Answer[]; readonly failure: string | null }> {
+  const answers: Answer[] = [];
+  let failure: string | null = null;
+  for (const endpoint of await endpointsOf(ctl)) {
+    try {
+      answers.push(await callOne(ctl, endpoint, (client) => use(client, endpoint)));
+    } catch (error) {
+      if (!(error instanceof CallFailure || error instanceof CtlFailure)) throw error;
+      failure = error.message;
+      ctl.io.err(`${failureText(endpoint)} (${error.message})\n`);
+    }
+  }
+  return { answers, failure };
+}
+
+/** Everything was told already, but for `more`. */
+function endsWith(failure: string | null, more = ''): void {
+  if (failure !== null) throw new CtlFailure(ctlExit.error, more);
+}
+
+/** Healthy is who can read what a majority knows; that it may not is as good. */
+async function healthOf(ctl: Ctl, endpoint: string): Promise<EndpointHealth> {
+  const started = performance.now();
+  let error = '';
+  try {
+    await callOne(ctl, endpoint, (client) => client.call('range', { key: fromText('health') }));
+  } catch (failure) {
+    if (!(failure instanceof CallFailure || failure instanceof CtlFailure)) throw failure;
+    if (failure.message !== errors.permissionDenied.message) error = failure.message;
+  }
+  return { endpoint, tookMs: performance.now() - started, error };
+}
+
+const endpointHealth: CtlCommand = {
+  name: 'endpoint health',
+  usage: '[flags]',
+  summary: 'tells which endpoints work',
+  flags: [clusterFlag],
+  async run(ctl) {
+    const list: EndpointHealth[] = [];
+    // In the order in which they answer.
+    const look = async (endpoint: string): Promise<void> => void list.push(await healthOf(ctl, endpoint));
+    await Promise.all((await endpointsOf(ctl)).map(look));
+    ctl.show(shownHealth(list));
+    if (ctl.flags.text('write-out') === 'simple') for (const one of list) ctl.io.err(`${healthLine(one)}\n`);
+    if (list.some(({ error }) => error !== '')) throw new CtlFailure(ctlExit.error, 'unhealthy cluster');
+  },
+};
+
+const endpointStatus: CtlCommand = {
+  name: 'endpoint status',
+  usage: '[flags]',
+  summary:
+    'tells of each endpoint: id, version, size of the database, leader or not, learner or not, term, index, applied index, errors',
+  flags: [clusterFlag],
+  async run(ctl) {
+    const { answers, failure } = await callEach(
+      ctl,
+      (endpoint) => `Failed to get the status of endpoint ${endpoint}`,
+      async (client, endpoint) => ({ endpoint, status: await client.call('status', {}) }),
+    );
+    ctl.show(shownStatus(answers));
+    endsWith(failure);
+  },
+};
+
+const hashKv: CtlCommand = {
+  name: 'endpoint hashkv',
+  usage: '[flags]',
+  summary: 'prints the hash of all pairs of each endpoint, which must be equal',
+  flags: [clusterFlag, int64Flag('rev', 'up to this revision; 0: all')],
+  async run(ctl) {
+    const revision = ctl.flags.count('rev');
+    const { answers, failure } = await callEach(
+      ctl,
+      (endpoint) => `Failed to get the hash of endpoint ${endpoint}`,
+      async (client, endpoint) => ({ endpoint, hash: await client.call('hash_kv', { revision }) }),
+    );
+    ctl.show(shownHashes(answers));
+    endsWith(failure, failure ?? '');
+  },
+};
+
+const defrag: CtlCommand = {
+  name: 'defrag',
+  usage: '[flags]',
+  summary:
+    'rewrites the database of each endpoint, or of a directory that nobody uses, without its free pages',
+  flags: [clusterFlag, textFlag('data-dir', 'the data directory of a member that does not run')],
+  async run(ctl) {
+    const directory = ctl.flags.text('data-dir');
+    if (directory !== '') {
+      const hint = 'To defrag a running etcd instance, omit --data-dir.';
+      await defragmentDirectory(directory, (path) =>
+        ctl.io.err(`waiting for etcd to close and release its lock on ${JSON.stringify(path)}. ${hint}\n`),
+      );
+      return;
+    }
+    const { failure } = await callEach(
+      ctl,
+      (endpoint) => `Failed to defragment etcd member[${endpoint}]`,
+      async (client, endpoint) => {
+        await client.call('defragment', {});
+        ctl.say(`Finished defragmenting etcd member[${endpoint}]`);
+      },
+    );
+    endsWith(failure);
+  },
+};
+
+const alarmList: CtlCommand = {
+  name: 'alarm list',
+  usage: '',
+  summary: 'lists the alarms',
+  async run(ctl, { words }) {
+    if (words.length > 0) throw badArgs('alarm list command accepts no arguments');
+    const client = await ctl.connect();
+    ctl.show(shownAlarms(await client.call('alarm', { action: 'GET', memberID: 0n, alarm: 'NONE' })));
+  },
+};
+
+const alarmDisarm: CtlCommand = {
+  name: 'alarm disarm',
+  usage: '',
+  summary: 'ends all alarms',
+  async run(ctl, { words }) {
+    if (words.length > 0) throw badArgs('alarm disarm command accepts no arguments');
+    const client = await ctl.connect();
+    const { alarms } = await client.call('alarm', { action: 'GET', memberID: 0n, alarm: 'NONE' });
+    const ended = [];
+    for (const { memberID, alarm } of alarms) {
+      const answer = await client.call('alarm', { action: 'DEACTIVATE', memberID, alarm });
+      ended.push(...answer.alarms);
+    }
+    ctl.show(shownAlarms({ alarms: ended }));
+  },
+};
+
+const moveLeader: CtlCommand = {
+  name: 'move-leader',
+  usage: 'MEMBER',
+  summary: 'makes another member the leader; one of the endpoints must be the present one',
+  async run(ctl, { words: [text, ...more] }) {
+    if (text === undefined || more.length > 0) throw badArgs('move-leader command needs 1 argument');
+    const targetID = readValue(() => parseUint64(text, 16), badArgs);
+    for (const endpoint of ctl.endpoints) {
+      const { header, leader } = await callOne(ctl, endpoint, (client) => client.call('status', {}));
+      if (leader !== header.member_id) continue;
+      await callOne(ctl, endpoint, (client) => client.call('move_leader', { targetID }));
+      ctl.say(`Leadership transferred from ${hexId(leader)} to ${hexId(targetID)}`);
+      return;
+    }
+    throw badArgs(`no leader endpoint given at [${ctl.endpoints.join(' ')}]`);
+  },
+};
+
+export const endpointCommands: readonly CtlCommand[] = [
+  endpointHealth,
+  endpointStatus,
+  hashKv,
+  alarmList,
+  alarmDisarm,
+  defrag,
+  moveLeader,
+];
+
+interface EndpointHealth {
+  readonly endpoint: string;
+  readonly tookMs: number;
+  /** Empty: it is healthy. */
+  readonly error: string;
+}
+
+/** The simple form stands on stderr, as etcdctl has it: `healthLine`. */
+function shownHealth(list: readonly EndpointHealth[]): Shown {
+  return {
+    simple: () => emptyByteString,
+    json: () => `[${list.map(healthJson).join(',')}]`,
+    fields: () =>
+      join(
+        list.flatMap(({ endpoint, tookMs, error }) => [
+          textField('Endpoint', endpoint),
+          fieldLine('Health', error === ''),
+          fieldLine('Took', goDuration(tookMs)),
+          fieldLine('Error', error),
+          lines(''),
+        ]),
+      ),
+    table: () =>
+      tableOf(
+        ['Endpoint', 'Health', 'Took', 'Error'],
+        list.map(({ endpoint, tookMs, error }) => [
+          endpoint,
+          String(error === ''),
+          goDuration(tookMs),
+          error,
+        ]),
+      ),
+  };
+}
+
+function healthLine({ endpoint, tookMs, error }: EndpointHealth): string {
+  if (error !== '') return `${endpoint} is unhealthy: failed to commit proposal: ${error}`;
+  return `${endpoint} is healthy: successfully committed proposal: took = ${goDuration(tookMs)}`;
+}
+
+function healthJson({ endpoint, tookMs, error }: EndpointHealth): string {
+  const reason = error === '' ? '' : `,"error":${quote(error)}`;
+  return `{"endpoint":${quote(endpoint)},"health":${error === ''},"took":"${goDuration(tookMs)}"${reason}}`;
+}
+
+function textField(name: string, value: string): ByteString {
+  return quotedFieldLine(name, fromText(value));
+}
+
+interface EndpointStatus {
+  readonly endpoint: string;
+  readonly status: StatusResponse;
+}
+
+function statusRow({ endpoint, status }: EndpointStatus): readonly string[] {
+  return [
+    endpoint,
+    hexId(status.header.member_id),
+    toText(status.version),
+    humanBytes(status.dbSize),
+    String(status.leader === status.header.member_id),
+    String(status.isLearner),
+    String(status.raftTerm),
+    String(status.raftIndex),
+    String(status.raftAppliedIndex),
+    status.errors.map(toText).join(', '),
+  ];
+}
+
+function statusFields({ endpoint, status }: EndpointStatus): ByteString {
+  return join([
+    headerFields(status.header),
+    quotedFieldLine('Version', status.version),
+    fieldLine('DBSize', status.dbSize),
+    fieldLine('Leader', status.leader),
+    fieldLine('IsLearner', status.isLearner),
+    fieldLine('RaftIndex', status.raftIndex),
+    fieldLine('RaftTerm', status.raftTerm),
+    fieldLine('RaftAppliedIndex', status.raftAppliedIndex),
+    fieldLine('Errors', `[${status.errors.map(toText).join(' ')}]`),
+    textField('Endpoint', endpoint),
+    lines(''),
+  ]);
+}
+
+const statusHeadings = [
+  'Endpoint',
+  'ID',
+  'Version',
+  'DB Size',
+  'Is Leader',
+  'Is Learner',
+  'Raft Term',
+  'Raft Index',
+  'Raft Applied Index',
+  'Errors',
+];
+
+function shownStatus(list: readonly EndpointStatus[]): Shown {
+  const json = ({ endpoint, status }: EndpointStatus): string =>
+    `{"Endpoint":${quote(endpoint)},"Status":${messageToGoJson(schema.statusResponse, status)}}`;
+  return {
+    simple: () => lines(...list.map((one) => statusRow(one).join(', '))),
+    json: () => (list.length === 0 ? 'null' : `[${list.map(json).join(',')}]`),
+    fields: () => join(list.map(statusFields)),
+    table: () => tableOf(statusHeadings, list.map(statusRow)),
+  };
+}
+
+interface EndpointHash {
+  readonly endpoint: string;
+  readonly hash: HashKVResponse;
+}
+
+function shownHashes(list: readonly EndpointHash[]): Shown {
+  const json = ({ endpoint, hash }: EndpointHash): string =>
+    `{"Endpoint":${quote(endpoint)},"HashKV":${messageToGoJson(schema.hashKVResponse, hash)}}`;
+  const rows = list.map(({ endpoint, hash }) => [endpoint, String(hash.hash)]);
+  return {
+    simple: () => lines(...rows.map((row) => row.join(', '))),
+    json: () => (list.length === 0 ? 'null' : `[${list.map(json).join(',')}]`),
+    fields: () =>
+      join(
+        list.flatMap(({ endpoint, hash }) => [
+          headerFields(hash.header),
+          textField('Endpoint', endpoint),
+          fieldLine('Hash', hash.hash),
+          lines(''),
+        ]),
+      ),
+    table: () => tableOf(['Endpoint', 'Hash'], rows),
+  };
+}
+
+function shownAlarms(response: AlarmResponse): Shown {
+  const { header, alarms } = response;
+  return shownMessage(schema.alarmResponse, response, {
+    simple: () => lines(...alarms.map(({ memberID, alarm }) => `memberID:${memberID} alarm:${alarm} `)),
+    // etcd sends no header here, on which etcdctl's own form of fields ends with a panic.
+    fields: () =>
+      join([
+        ...(header === undefined ? [] : [headerFields(header)]),
+        ...alarms.flatMap(({ memberID, alarm }) => [
+          fieldLine('MemberID', memberID),
+          fieldLine('AlarmType', alarm),
+          lines(''),
+        ]),
+      ]),
+  });
+}

@@ -1,0 +1,268 @@
+/**
+ * `snapshot save`, `status` and `restore`. A snapshot's file is the database and then its SHA-256; what is no whole database is refused
+ * before anything is written.
+ */
+import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import {
+  closeSync,
+  existsSync,
+  fsyncSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeSync,
+} from 'node:fs';
+import type { SnapshotResponse } from '../../core/api/maintenance.ts';
+import { snapshotRpc } from '../../core/api/rpcs.ts';
+import { type ByteString, equalBytes, toBytes } from '../../core/base/bytes.ts';
+import { Buckets } from '../../core/storage/backend/bucket_names.ts';
+import { readDatabase } from '../../core/storage/backend/database.ts';
+import { BackendError } from '../../core/storage/backend/page.ts';
+import { hashBuckets } from '../../core/storage/backend/tree.ts';
+import { ConfigError } from '../../core/serve/config/errors.ts';
+import { readFlags } from '../../core/serve/config/flags.ts';
+import { serveConfigOf } from '../../core/serve/config/serve_config.ts';
+import { type CtlClient, errorText } from './client.ts';
+import type { CtlCommand } from './command.ts';
+import { errorOf } from './connection.ts';
+import { type NamedPeer, restoreSnapshot } from './data_directory.ts';
+import { badArgs, ctlExit, CtlFailure, fileReason } from './failure.ts';
+import { boolFlag, type FlagValues, textFlag } from './flags.ts';
+import { fieldLine, humanBytes, join, lines, type Shown, tableOf } from './output.ts';
+
+const save: CtlCommand = {
+  name: 'snapshot save',
+  usage: 'FILE',
+  summary: "writes a member's database, and its SHA-256 behind it, to FILE",
+  async run(ctl, { words: [path, ...more] }) {
+    if (path === undefined || more.length > 0) throw badArgs('snapshot save expects one argument');
+    if (ctl.endpoints.length > 1)
+      throw new CtlFailure(
+        ctlExit.interrupted,
+        `snapshot must be requested to one selected node, not multiple [${ctl.endpoints.join(' ')}]`,
+      );
+    const client = await ctl.connect();
+    await saveSnapshot(client, path);
+    ctl.say(`Snapshot saved at ${path}`);
+  },
+};
+
+const status: CtlCommand = {
+  name: 'snapshot status',
+  usage: 'FILE',
+  summary: 'tells of a snapshot or a database: hash, revision, keys, size',
+  async run(ctl, { words: [path, ...more] }) {
+    if (path === undefined || more.length > 0) throw badArgs('snapshot status requires exactly one argument');
+    try {
+      statSync(path);
+    } catch (error) {
+      throw new CtlFailure(ctlExit.error, fileReason('stat', path, error));
+    }
+    ctl.show(shownSnapshot(statusOf(readSnapshotFile(path))));
+  },
+};
+
+/** Who founds the new cluster; the flags are those of `serve`, and so are the checks. */
+function foundersOf(flags: FlagValues): readonly NamedPeer[] {
+  const names = ['name', 'initial-cluster', 'initial-advertise-peer-urls', 'initial-cluster-token'];
+  try {
+    const { values } = readFlags(
+      names.map((name) => `--${name}=${flags.text(name)}`),
+      {},
+    );
+    return serveConfigOf(values).initialCluster;
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error;
+    throw new CtlFailure(ctlExit.error, error.message);
+  }
+}
+
+const restore: CtlCommand = {
+  name: 'snapshot restore',
+  usage: '[flags] FILE',
+  summary:
+    'makes a data directory from a snapshot, with which a member begins a new cluster; once for each of its members',
+  flags: [
+    textFlag('data-dir', 'the directory to make; absent: NAME.etcd'),
+    textFlag(
+      'initial-advertise-peer-urls',
+      'where this member is reached by the others',
+      'http://localhost:2380',
+    ),
+    textFlag('initial-cluster', 'the members, NAME=URL,NAME=URL', 'default=http://localhost:2380'),
+    textFlag('initial-cluster-token', 'tells clusters of the same addresses apart', 'etcd-cluster'),
+    textFlag('name', 'which of the members this one is', 'default'),
+    boolFlag('skip-hash-check', 'take a file without a hash, such as a copy of a database'),
+    textFlag('wal-dir', 'where the log goes; absent: into the data directory'),
+  ],
+  async run({ flags }, { words: [path, ...more] }) {
+    if (path === undefined || more.length > 0)
+      throw badArgs('snapshot restore requires exactly one argument');
+    const cluster = foundersOf(flags);
+    const name = flags.text('name');
+    const dataDirectory = flags.text('data-dir') === '' ? `${name}.etcd` : flags.text('data-dir');
+    const walDirectory = flags.text('wal-dir');
+    if (existsSync(dataDirectory))
+      throw new CtlFailure(ctlExit.error, `data-dir ${JSON.stringify(dataDirectory)} exists`);
+    if (walDirectory !== '' && existsSync(walDirectory))
+      throw new CtlFailure(ctlExit.error, `wal-dir ${JSON.stringify(walDirectory)} exists`);
+    const database = checkedDatabase(readSnapshotFile(path), flags.isSet('skip-hash-check'));
+    // Before anything is written: what is no database is told as such.
+    statusOf(database);
+    await restoreSnapshot({
+      database,
+      dataDirectory,
+      walDirectory,
+      name,
+      cluster,
+      clusterToken: flags.text('initial-cluster-token'),
+    });
+  },
+};
+
+export const snapshotCommands: readonly CtlCommand[] = [save, status, restore];
+
+/** Only their owner may look at what users have stored. */
+const fileMode = 0o600;
+
+function notSaved(reason: string): CtlFailure {
+  return new CtlFailure(ctlExit.io, reason);
+}
+
+/** Writes what the member sends to a file that has its name only when it is complete and on the disk. */
+async function saveSnapshot(client: CtlClient, path: string): Promise<void> {
+  const making = `${path}.part`;
+  const file = openNew(making);
+  let isWhole = false;
+  try {
+    const direct = await client.direct();
+    if (direct === null) throw notSaved(errorText(null));
+    const { channel, token } = direct;
+    const stream = channel.download(snapshotRpc, {}, token);
+    let failure: CtlFailure | null = null;
+    stream.on('data', ({ blob }: SnapshotResponse) => {
+      try {
+        writeAll(file, toBytes(blob));
+      } catch (error) {
+        failure ??= notSaved(fileReason('write', making, error));
+        stream.cancel();
+      }
+    });
+    try {
+      await once(stream, 'end');
+    } catch (error) {
+      throw failure ?? notSaved(errorText(errorOf(error as object)));
+    }
+    if (failure !== null) throw failure;
+    fsyncSync(file);
+    isWhole = true;
+  } finally {
+    closeSync(file);
+    if (!isWhole) rmSync(making, { force: true });
+  }
+  try {
+    renameSync(making, path);
+  } catch (error) {
+    throw notSaved(`could not rename ${making} to ${path} (${fileReason('rename', path, error)})`);
+  }
+}
+
+function openNew(path: string): number {
+  try {
+    return openSync(path, 'w', fileMode);
+  } catch (error) {
+    throw notSaved(`could not open ${path} (${fileReason('open', path, error)})`);
+  }
+}
+
+function writeAll(file: number, bytes: Uint8Array): void {
+  for (let at = 0; at < bytes.length;) at += writeSync(file, bytes, at);
+}
+
+const hashBytes = 32;
+/** Pages are multiples of it, so what is left over is the hash (etcd: snapshot.hasChecksum). */
+const sectorBytes = 512;
+
+function unreadable(reason: string): CtlFailure {
+  return new CtlFailure(ctlExit.error, reason);
+}
+
+function readSnapshotFile(path: string): Uint8Array {
+  try {
+    // Go's words depend on which of the two finds that there is no file.
+    if (statSync(path).isDirectory()) throw unreadable(`open ${path}: is a directory`);
+    return readFileSync(path);
+  } catch (error) {
+    throw error instanceof CtlFailure ? error : unreadable(fileReason('open', path, error));
+  }
+}
+
+/** The database in a snapshot's file, whose SHA-256 follows it. Throws CtlFailure if it does not fit, unless nobody asks for it. */
+function checkedDatabase(file: Uint8Array, skipsHash: boolean): Uint8Array {
+  if (file.length % sectorBytes !== hashBytes) {
+    if (skipsHash) return file;
+    throw unreadable('snapshot missing hash but --skip-hash-check=false');
+  }
+  const database = file.subarray(0, file.length - hashBytes);
+  const expected = file.subarray(file.length - hashBytes);
+  const found = createHash('sha256').update(database).digest();
+  if (!skipsHash && !equalBytes(expected, found))
+    throw unreadable(`expected sha256 [${expected.join(' ')}], got [${found.join(' ')}]`);
+  return database;
+}
+
+interface SnapshotStatus {
+  readonly hash: number;
+  readonly revision: number;
+  /** In all buckets. */
+  readonly keys: number;
+  readonly bytes: number;
+}
+
+/** What is in a database file. Throws CtlFailure if it can't be read. */
+export function statusOf(file: Uint8Array): SnapshotStatus {
+  try {
+    const { meta, root } = readDatabase(file);
+    let revision = 0;
+    let keys = 0;
+    const buckets = root.cursor();
+    for (let found = buckets.first(); found; found = buckets.next()) {
+      const pairs = root.bucket(buckets.key)?.cursor();
+      if (pairs === undefined) continue;
+      for (let pair = pairs.first(); pair; pair = pairs.next()) {
+        keys++;
+        if (buckets.key === Buckets.key) revision = mainRevision(pairs.key);
+      }
+    }
+    return { hash: hashBuckets(root), revision, keys, bytes: meta.highWater * meta.pageBytes };
+  } catch (error) {
+    if (!(error instanceof BackendError)) throw error;
+    throw new CtlFailure(ctlExit.error, `invalid database: ${error.message}`);
+  }
+}
+
+/** The first eight bytes of a revision's key. */
+function mainRevision(key: ByteString): number {
+  let revision = 0;
+  for (let at = 0; at < 8; at++) revision = revision * 256 + key.charCodeAt(at);
+  return revision;
+}
+
+function shownSnapshot({ hash, revision, keys, bytes }: SnapshotStatus): Shown {
+  const row = [hash.toString(16), String(revision), String(keys), humanBytes(bytes)];
+  return {
+    simple: () => lines(row.join(', ')),
+    json: () => `{"hash":${hash},"revision":${revision},"totalKey":${keys},"totalSize":${bytes}}`,
+    fields: () =>
+      join([
+        fieldLine('Hash', hash),
+        fieldLine('Revision', revision),
+        fieldLine('Keys', keys),
+        fieldLine('Size', bytes),
+      ]),
+    table: () => tableOf(['Hash', 'Revision', 'Total Keys', 'Total Size'], [row]),
+  };
+}

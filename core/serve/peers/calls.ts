@@ -1,0 +1,373 @@
+/**
+ * What members ask each other apart from raft's messages: leases, whose time only the leader knows, hashes of the store, versions, and
+ * promotions of learners. First how this member asks, then how it answers, then the bytes.
+ */
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { MemberPromoteResponse } from '../../api/cluster.ts';
+import { errors } from '../../api/errors.ts';
+import { revisionHeader } from '../../api/rpcs.ts';
+import { type ByteString, fromText, toText } from '../../base/bytes.ts';
+import { type NodeIdTable, noNode, type RequestId, requestId } from '../../base/ids.ts';
+import { ProtobufError, ProtobufReader, ProtobufWriter } from '../../base/protobuf.ts';
+import type { PeerAnswer, PeerCall } from '../../server/ports.ts';
+import { type ClusterMember, memberJson } from '../../server/state.ts';
+import type { KnownMember } from '../config/member_config.ts';
+import { answerJson, answerText, Bodies } from '../endpoints/reply.ts';
+import type { PeerHandler } from '../host/network.ts';
+import { toStranger } from '../security/strangers.ts';
+import { headersOf, type Identity, type PeerDialer, type PeerReply, senderOf } from './dialer.ts';
+import { plainBytes } from './streams.ts';
+
+/** A client waits for most of these, no longer than its request's time. */
+const callMsMax = 5000;
+
+interface HttpCall {
+  readonly method: 'GET' | 'POST';
+  readonly path: string;
+  readonly type?: string;
+  readonly body?: Uint8Array | string;
+}
+
+function httpCallOf(call: PeerCall): HttpCall {
+  switch (call.kind) {
+    case 'lease_keep_alive':
+      return { method: 'POST', path: '/leases', type: 'application/protobuf', body: encodeLeaseCall(call) };
+    case 'lease_time_to_live': {
+      const body = encodeLeaseCall(call);
+      return { method: 'POST', path: '/leases/internal', type: 'application/protobuf', body };
+    }
+    case 'member_promote':
+      // In decimal, as nothing else is.
+      return { method: 'POST', path: `/members/promote/${call.ID}` };
+    case 'version':
+      return { method: 'GET', path: '/version' };
+    case 'hash_kv': {
+      const body = JSON.stringify({ revision: call.revision });
+      return { method: 'GET', path: '/members/hashkv', type: 'application/json', body };
+    }
+  }
+}
+
+/** Asks another member. Null: it could not be reached, or did not answer in time. */
+export async function callPeer(
+  dialer: PeerDialer,
+  url: string,
+  identity: Identity,
+  call: PeerCall,
+): Promise<PeerAnswer | null> {
+  const { method, path, type, body } = httpCallOf(call);
+  const headers = { ...headersOf(identity), ...(type === undefined ? {} : { 'Content-Type': type }) };
+  const content = body === undefined ? {} : { body };
+  const reply = await dialer.request(url, { method, path, headers, ...content, timeoutMs: callMsMax });
+  if (reply === null) return null;
+  if (reply.status === 410) return { kind: 'removed' };
+  try {
+    return answerOf(call, reply);
+  } catch (error) {
+    if (error instanceof ProtobufError || error instanceof SyntaxError) return { kind: 'refused' };
+    throw error;
+  }
+}
+
+function answerOf(call: PeerCall, { status, body }: PeerReply): PeerAnswer {
+  const refused = { kind: 'refused' } as const;
+  if (call.kind === 'member_promote') return promotionAnswer(status, body.toString());
+  if (call.kind === 'lease_keep_alive' && status === 404) return { kind: call.kind, ttl: 0 };
+  if (call.kind === 'lease_time_to_live' && status === 404) {
+    return { kind: call.kind, ttl: -1, grantedTtl: 0, keys: [] };
+  }
+  if (status !== 200) return refused;
+  if (call.kind === 'lease_keep_alive' || call.kind === 'lease_time_to_live') {
+    return decodeLeaseAnswer(call.kind, body);
+  }
+  const value = (JSON.parse(body.toString()) ?? {}) as Readonly<Record<string, unknown>>;
+  if (call.kind === 'version') {
+    const { etcdserver: server, etcdcluster: cluster } = value;
+    return typeof server === 'string' ? { kind: 'version', server, cluster: String(cluster) } : refused;
+  }
+  const { hash, compact_revision: compactRevision = 0 } = value;
+  if (typeof hash !== 'number' || typeof compactRevision !== 'number') return refused;
+  return { kind: 'hash_kv', revision: call.revision, compactRevision, hash };
+}
+
+function promotionAnswer(status: number, text: string): PeerAnswer {
+  const kind = 'member_promote';
+  const members = status === 200 ? parseMemberList(text) : null;
+  if (members !== null) return { kind, result: promotedOf(members) };
+  if (status === 404) return { kind, result: errors.memberNotFound };
+  if (status !== 412) return { kind: 'refused' };
+  const isReady = !text.includes('in sync with leader');
+  return { kind, result: isReady ? errors.memberNotLearner : errors.learnerNotReady };
+}
+
+const bodyBytesMax = 1024 * 1024;
+
+interface OpenCall {
+  readonly response: ServerResponse;
+  readonly answer: (answer: PeerAnswer) => void;
+}
+
+/** Such questions of other members, on their way to this one and back. */
+export class IncomingCalls {
+  private readonly identity: Identity;
+  private readonly handler: () => PeerHandler | null;
+  private readonly open = new Map<RequestId, OpenCall>();
+  private last = 0;
+
+  constructor(identity: Identity, handler: () => PeerHandler | null) {
+    this.identity = identity;
+    this.handler = handler;
+  }
+
+  /** False: not one of its paths. */
+  handle(request: IncomingMessage, response: ServerResponse, path: string): boolean {
+    const promoted = /^\/members\/promote\/(\d{1,20})$/.exec(path)?.[1];
+    if (path === '/leases') this.onLease('lease_keep_alive', request, response);
+    else if (path === '/leases/internal') this.onLease('lease_time_to_live', request, response);
+    else if (path === '/members/hashkv') this.onHash(request, response);
+    else if (promoted !== undefined && BigInt(promoted) < 2n ** 64n) {
+      if (request.method !== 'POST') methodNotAllowed(response, 'POST');
+      else this.forward({ kind: 'member_promote', ID: BigInt(promoted) }, request, response);
+    } else return false;
+    return true;
+  }
+
+  private onLease(
+    kind: 'lease_keep_alive' | 'lease_time_to_live',
+    request: IncomingMessage,
+    response: ServerResponse,
+  ): void {
+    if (request.method !== 'POST') return methodNotAllowed(response, 'POST');
+    readBytes(request, response, bodyBytesMax, 'error reading body', (bytes) => {
+      try {
+        this.forward(decodeLeaseCall(kind, bytes), request, response);
+      } catch (error) {
+        if (!(error instanceof ProtobufError)) throw error;
+        answerText(response, 400, 'error unmarshalling request\n');
+      }
+    });
+  }
+
+  private onHash(request: IncomingMessage, response: ServerResponse): void {
+    if (request.method !== 'GET') return methodNotAllowed(response, 'GET');
+    readBytes(request, response, bodyBytesMax, 'error reading body', (bytes) => {
+      const revision = revisionIn(Buffer.from(bytes).toString());
+      if (revision === null) answerText(response, 400, 'error unmarshalling request\n');
+      else this.forward({ kind: 'hash_kv', revision }, request, response);
+    });
+  }
+
+  private forward(call: PeerCall, request: IncomingMessage, response: ServerResponse): void {
+    const handler = this.handler();
+    if (handler === null) return answerText(response, 503, 'not ready\n');
+    const id = requestId(++this.last);
+    this.open.set(id, { response, answer: toStranger((answer) => this.respond(call, response, answer)) });
+    response.on('close', () => this.open.delete(id));
+    handler.onPeerCall(id, this.identity.ids.find(senderOf(request.headers) ?? 0n) ?? noNode, call);
+  }
+
+  answer(id: RequestId, answer: PeerAnswer): void {
+    const open = this.open.get(id);
+    this.open.delete(id);
+    open?.answer(answer);
+  }
+
+  private respond(call: PeerCall, response: ServerResponse, answer: PeerAnswer): void {
+    if (answer.kind === 'removed') answerText(response, 410, 'the member has been permanently removed\n');
+    else if (answer.kind === 'lease_keep_alive' && call.kind === answer.kind) {
+      if (answer.ttl === 0) answerText(response, 404, 'lease not found\n');
+      else answerBytes(response, encodeLeaseAnswer(call.ID, answer));
+    } else if (answer.kind === 'lease_time_to_live' && call.kind === answer.kind) {
+      if (answer.ttl < 0) answerText(response, 404, 'lease not found\n');
+      else answerBytes(response, encodeLeaseAnswer(call.ID, answer));
+    } else if (answer.kind === 'hash_kv') {
+      const { hash, compactRevision: compact_revision, revision } = answer;
+      answerJson(response, 200, JSON.stringify({ header: { revision }, hash, compact_revision }));
+    } else if (answer.kind === 'member_promote') this.answerPromotion(response, answer.result);
+    else answerText(response, 400, call.kind.startsWith('lease') ? 'not a primary lessor\n' : 'refused\n');
+  }
+
+  private answerPromotion(
+    response: ServerResponse,
+    result: Extract<PeerAnswer, { readonly kind: 'member_promote' }>['result'],
+  ): void {
+    if ('kind' in result) {
+      const isPrecondition = result === errors.learnerNotReady || result === errors.memberNotLearner;
+      const status = result === errors.memberNotFound ? 404 : isPrecondition ? 412 : 500;
+      answerText(response, status, `${result.message}\n`);
+      return;
+    }
+    const members = this.handler()?.membership()?.list() ?? [];
+    answerJson(response, 200, memberListJson(members, this.identity.ids));
+  }
+
+  close(): void {
+    for (const { response } of this.open.values()) response.destroy();
+    this.open.clear();
+  }
+}
+
+function revisionIn(text: string): number | null {
+  try {
+    const value: unknown = JSON.parse(text);
+    const { revision = 0 } = (value ?? {}) as { readonly revision?: unknown };
+    return typeof revision === 'number' && Number.isSafeInteger(revision) ? revision : null;
+  } catch {
+    return null;
+  }
+}
+
+function answerBytes(response: ServerResponse, bytes: Uint8Array): void {
+  response.writeHead(200, { 'Content-Type': 'application/protobuf', 'Content-Length': bytes.length });
+  response.end(bytes);
+}
+
+export function methodNotAllowed(response: ServerResponse, allowed: string): void {
+  response.setHeader('Allow', allowed);
+  answerText(response, 405, 'Method Not Allowed\n');
+}
+
+/** etcd's LeaseKeepAliveRequest and LeaseInternalRequest, and their answers. */
+type LeaseCall = Extract<PeerCall, { readonly kind: 'lease_keep_alive' | 'lease_time_to_live' }>;
+type LeaseAnswer = Extract<PeerAnswer, { readonly kind: 'lease_keep_alive' | 'lease_time_to_live' }>;
+
+function encodeLeaseCall(call: LeaseCall): Uint8Array {
+  const writer = new ProtobufWriter();
+  if (call.kind === 'lease_keep_alive') writer.uint64(1, call.ID);
+  else
+    writer.message(1, call, (inner, { ID, keys }) => {
+      inner.uint64(1, ID);
+      inner.boolTrue(2, keys);
+    });
+  return writer.finish();
+}
+
+/** Throws ProtobufError. */
+function decodeLeaseCall(kind: LeaseCall['kind'], bytes: Uint8Array): LeaseCall {
+  let ID = 0n;
+  let keys = false;
+  const fields = kind === 'lease_keep_alive' ? new ProtobufReader(bytes) : nested(bytes);
+  while (fields.next()) {
+    if (fields.field === 1) ID = BigInt.asIntN(64, fields.uint64());
+    else if (fields.field === 2 && kind === 'lease_time_to_live') keys = fields.bool();
+    else fields.skip();
+  }
+  return kind === 'lease_keep_alive' ? { kind, ID } : { kind, ID, keys };
+}
+
+/** The message in field 1; empty if there is none. */
+function nested(bytes: Uint8Array): ProtobufReader {
+  const outer = new ProtobufReader(bytes);
+  let inner = new ProtobufReader(new Uint8Array(0));
+  while (outer.next()) {
+    if (outer.field === 1) inner = outer.message();
+    else outer.skip();
+  }
+  return inner;
+}
+
+function encodeLeaseAnswer(ID: bigint, answer: LeaseAnswer): Uint8Array {
+  const writer = new ProtobufWriter();
+  if (answer.kind === 'lease_keep_alive') {
+    writer.uint64(2, ID);
+    writer.varintNonZero(3, answer.ttl);
+  } else
+    writer.message(1, answer, (inner, { ttl, grantedTtl, keys }) => {
+      // etcd's members take no answer without a header.
+      inner.bytes(1, new Uint8Array(0));
+      inner.uint64(2, ID);
+      inner.varintNonZero(3, ttl);
+      inner.varintNonZero(4, grantedTtl);
+      for (const key of keys) inner.byteString(5, key);
+    });
+  return writer.finish();
+}
+
+/** Throws ProtobufError. */
+function decodeLeaseAnswer(kind: LeaseCall['kind'], bytes: Uint8Array): LeaseAnswer {
+  let ttl = 0;
+  let grantedTtl = 0;
+  const keys: LeaseAnswerKeys = [];
+  const fields = kind === 'lease_keep_alive' ? new ProtobufReader(bytes) : nested(bytes);
+  while (fields.next()) {
+    if (fields.field === 3) ttl = fields.int();
+    else if (fields.field === 4) grantedTtl = fields.int();
+    else if (fields.field === 5) keys.push(fields.byteString());
+    else fields.skip();
+  }
+  return kind === 'lease_keep_alive' ? { kind, ttl } : { kind, ttl, grantedTtl, keys };
+}
+
+type LeaseAnswerKeys = Extract<LeaseAnswer, { readonly kind: 'lease_time_to_live' }>['keys'][number][];
+
+/** The answer of GET /members is a JSON array of these. */
+export interface ListedMember extends KnownMember {
+  readonly isLearner: boolean;
+}
+
+/** As Go's encoder ends it. */
+export function memberListJson(members: readonly ClusterMember[], ids: NodeIdTable): string {
+  return toText(`[${members.map((member) => memberJson(member, ids)).join(',')}]\n` as ByteString);
+}
+
+/** Null if it is no such list. */
+export function parseMemberList(text: string): readonly ListedMember[] | null {
+  let value: unknown;
+  try {
+    // Ids have 64 bits, which JSON.parse would round. Inside of texts the quotes are escaped.
+    value = JSON.parse(text.replace(/"id"\s*:\s*(\d{1,20})(?!\d)/g, '"id":"$1"'));
+  } catch {
+    return null;
+  }
+  if (!Array.isArray(value)) return null;
+  const members: ListedMember[] = [];
+  for (const item of value) {
+    const { id, name, peerURLs, clientURLs, isLearner } = (item ?? {}) as Readonly<Record<string, unknown>>;
+    if (typeof id !== 'string') return null;
+    members.push({
+      id: BigInt(id),
+      name: typeof name === 'string' ? name : '',
+      peerUrls: textsOf(peerURLs),
+      clientUrls: textsOf(clientURLs),
+      isLearner: isLearner === true,
+    });
+  }
+  return members;
+}
+
+function textsOf(value: unknown): readonly string[] {
+  return Array.isArray(value) ? value.filter((item): item is string => typeof item === 'string') : [];
+}
+
+/** What the client gets that asked another member than the leader to promote one. */
+function promotedOf(members: readonly ListedMember[]): MemberPromoteResponse {
+  return {
+    header: revisionHeader(0),
+    members: members.map(({ id, name, peerUrls, clientUrls, isLearner }) => ({
+      ID: id,
+      name: fromText(name),
+      peerURLs: peerUrls.map(fromText),
+      clientURLs: clientUrls.map(fromText),
+      isLearner,
+    })),
+  };
+}
+
+const peerBodies = new Bodies();
+
+/** Calls back with the whole body, unless it is too large or breaks off, which is answered with 400 and the text. */
+export function readBytes(
+  request: IncomingMessage,
+  response: ServerResponse,
+  bytesMax: number,
+  failure: string,
+  take: (bytes: Uint8Array) => void,
+): void {
+  const refuse = (): void => {
+    response.setHeader('Connection', 'close');
+    answerText(response, 400, `${failure}\n`);
+  };
+  peerBodies.gather(request, bytesMax, refuse, (body) => {
+    if (body !== null) take(plainBytes(body));
+  });
+}

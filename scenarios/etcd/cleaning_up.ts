@@ -1,0 +1,103 @@
+import { bytes, prefixRange } from '../../core/client/keys.ts';
+import type { Scenario, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { Script } from '../../sim/world/script.ts';
+import { roles } from '../workloads/traffic.ts';
+
+const prefix = 'log/';
+const all = prefixRange(bytes(prefix));
+
+/** A client that writes a few keys, deletes some of them, and gives up the history behind the last delete. */
+function cleaner(): Workload {
+  return function* clean(client): Script {
+    const { etcd, random } = client;
+    for (let round = 1; ; round++) {
+      const keys = Array.from({ length: random.between(2, 8) }, (_, i) =>
+        bytes(`${prefix}${round % 3}.${i}`),
+      );
+      for (const key of keys) yield* etcd.put(key, bytes(String(round)));
+      let deleted = 0;
+      for (const key of keys.slice(random.below(keys.length))) {
+        const gone = yield* etcd.delete(key);
+        if (gone.status === 'ok') deleted = gone.response.header.revision;
+      }
+      if (deleted > 0) yield* etcd.compact(deleted);
+      yield* client.sleep(random.between(200, 1500));
+    }
+  };
+}
+
+/** Clients that want to hear everything that can still be heard: they begin where the history begins now. */
+function lateReaders(): Workload {
+  return function* read(client): Script {
+    for (;;) yield* readFromTheEdge(client);
+  };
+}
+
+function* readFromTheEdge(client: WorkloadClient): Script {
+  const { etcd, random } = client;
+  const probe = yield* etcd.watch({ ...all, start_revision: 1 });
+  const first = yield* probe.next(300);
+  yield* probe.cancel();
+  if (first?.kind !== 'compacted') return;
+  const watch = yield* etcd.watch({ ...all, start_revision: first.compactRevision });
+  client.note('edge', { revision: first.compactRevision });
+  yield* etcd.sleep(random.between(150, 600));
+  yield* watch.cancel();
+}
+
+/** A client that writes now and then, so that there is something behind the cleaner's deletes. */
+function diarist(): Workload {
+  return function* write(client): Script {
+    for (let count = 1; ; count++) {
+      yield* client.sleep(client.random.between(100, 800));
+      yield* client.etcd.put(bytes(`${prefix}diary`), bytes(String(count)));
+    }
+  };
+}
+
+const midway = 'a member ended between the first removals of a compaction and its end';
+
+const sites = [
+  'compactAfterCommitScheduledCompact',
+  'compactBeforeCommitBatch',
+  'compactAfterCommitBatch',
+  'compactBeforeSetFinishedCompact',
+] as const;
+
+export const cleaningUp: Scenario = {
+  name: 'cleaning-up',
+  sentence:
+    'A client deletes keys and gives up the history behind its last delete; others watch from exactly there, and members end in the middle of the removals.',
+  members: 3,
+  clients: 5,
+  durationMs: 20_000,
+  // A few revisions a step, so that a compaction takes several commits.
+  member: { compactionBatchLimit: 3 },
+  workload: roles(
+    [
+      { clients: 1, workload: cleaner() },
+      { clients: 1, workload: diarist() },
+    ],
+    lateReaders(),
+  ),
+  *nemesis(story) {
+    yield* story.untilLeader();
+    for (;;) {
+      yield* story.sleepBetween(100, 800);
+      const member = story.random.pick(story.members);
+      story.failpoint(member, story.random.pick(sites), story.random.below(3));
+      if (!(yield* story.until(() => !story.isUp(member), 3000))) continue;
+      story.reached(midway);
+      yield* story.sleepBetween(50, 500);
+      story.restart(member);
+      yield* story.untilCaughtUp(member, 2000);
+    }
+  },
+  sometimes: [
+    { goal: midway },
+    {
+      goal: 'a watch began at the revision of a compaction',
+      when: (_facts, { notes }) => notes.some(({ topic }) => topic === 'edge'),
+    },
+  ],
+};

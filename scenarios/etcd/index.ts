@@ -1,0 +1,163 @@
+import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { allAlone } from './all_alone.ts';
+import { authChurn } from './auth_churn.ts';
+import { authTrespass } from './auth_trespass.ts';
+import { autoCompaction } from './auto_compaction.ts';
+import { badClients } from './bad_clients.ts';
+import { bitRot } from './bit_rot.ts';
+import { calmChanges } from './calm_changes.ts';
+import { calmDays } from './calm_days.ts';
+import { carelessOperators } from './careless_operators.ts';
+import { cleaningUp } from './cleaning_up.ts';
+import { clientPartitions } from './client_partitions.ts';
+import { clockDrift } from './clock_drift.ts';
+import { clockSteps } from './clock_steps.ts';
+import { compactionStorm } from './compaction_storm.ts';
+import { corruptLinks } from './corrupt_links.ts';
+import { crashStorm } from './crash_storm.ts';
+import { defragStorm } from './defrag_storm.ts';
+import { diskSwarm } from './disk_swarm.ts';
+import { everythingAtOnce } from './everything_at_once.ts';
+import { failpointSwarm } from './failpoint_swarm.ts';
+import { forgedMessages } from './forged_messages.ts';
+import { fsyncErrors } from './fsync_errors.ts';
+import { fullDisk } from './full_disk.ts';
+import { hastyChanges } from './hasty_changes.ts';
+import { hostileRequests } from './hostile_requests.ts';
+import { hotKeys } from './hot_keys.ts';
+import { hungLeader } from './hung_leader.ts';
+import { laggingFollowers } from './lagging_followers.ts';
+import { leaderHunt } from './leader_hunt.ts';
+import { leaderIsolated } from './leader_isolated.ts';
+import { leaderTransfer } from './leader_transfer.ts';
+import { leaseHandOvers } from './lease_handovers.ts';
+import { leaseHoldersStory } from './lease_holders.ts';
+import { longWayBack } from './long_way_back.ts';
+import { lossyNetwork } from './lossy_network.ts';
+import { lyingFsync } from './lying_fsync.ts';
+import { lyingMajority } from './lying_majority.ts';
+import { majorityCrash } from './majority_crash.ts';
+import { membershipChurn } from './membership_churn.ts';
+import { minorityPartition } from './minority_partition.ts';
+import { multiKeyTxnsStory } from './multi_key_txns.ts';
+import { oddPartitions } from './odd_partitions.ts';
+import { oneEntryAtATime } from './one_entry_at_a_time.ts';
+import { oneKindOfMessage } from './one_kind_of_message.ts';
+import { oneWayLink } from './one_way_link.ts';
+import { openLoop } from './open_loop.ts';
+import { pausedLeader } from './paused_leader.ts';
+import { powerFailure } from './power_failure.ts';
+import { quota } from './quota.ts';
+import { recipeBarrier } from './recipe_barrier.ts';
+import { recipeConfig } from './recipe_config.ts';
+import { recipeDiscovery } from './recipe_discovery.ts';
+import { recipeElection } from './recipe_election.ts';
+import { recipeLock } from './recipe_lock.ts';
+import { recipeMirror } from './recipe_mirror.ts';
+import { recipeNamespace } from './recipe_namespace.ts';
+import { recipePriorityQueue } from './recipe_priority_queue.ts';
+import { recipeQueue } from './recipe_queue.ts';
+import { recipeSelfMetadata } from './recipe_self_metadata.ts';
+import { recipeStm } from './recipe_stm.ts';
+import { replacedMachines } from './replaced_machines.ts';
+import { returningMachines } from './returning_machines.ts';
+import { rollingRestart } from './rolling_restart.ts';
+import { rollingUpgrade } from './rolling_upgrade.ts';
+import { slowApply } from './slow_apply.ts';
+import { slowDisk } from './slow_disk.ts';
+import { slowReaders } from './slow_readers.ts';
+import { splitVote } from './split_vote.ts';
+import { stalledDisk } from './stalled_disk.ts';
+import { swappedDisks } from './swapped_disks.ts';
+import { swizzle } from './swizzle.ts';
+import { unevenLinks } from './uneven_links.ts';
+import { v2Keys } from './v2_keys.ts';
+import { v2Watches } from './v2_watches.ts';
+import { watchBehindSnapshots } from './watch_behind_snapshots.ts';
+
+/** In the order in which `detcd` lists them. A build adds new files; the order is yours. */
+const stories: readonly Scenario[] = [
+  calmDays,
+  leaderIsolated,
+  splitVote,
+  minorityPartition,
+  majorityCrash,
+  powerFailure,
+  oneWayLink,
+  rollingRestart,
+  lossyNetwork,
+  longWayBack,
+  pausedLeader,
+  crashStorm,
+  fullDisk,
+  fsyncErrors,
+  bitRot,
+  slowDisk,
+  stalledDisk,
+  swappedDisks,
+  lyingFsync,
+  lyingMajority,
+  diskSwarm,
+  everythingAtOnce,
+  recipeLock,
+  recipeElection,
+  recipeBarrier,
+  recipeQueue,
+  recipePriorityQueue,
+  recipeStm,
+  recipeNamespace,
+  recipeDiscovery,
+  recipeConfig,
+  recipeSelfMetadata,
+  recipeMirror,
+  membershipChurn,
+  leaderTransfer,
+  leaseHoldersStory,
+  watchBehindSnapshots,
+  compactionStorm,
+  quota,
+  authChurn,
+  hotKeys,
+  laggingFollowers,
+  openLoop,
+  multiKeyTxnsStory,
+  failpointSwarm,
+  slowReaders,
+  cleaningUp,
+  authTrespass,
+  leaseHandOvers,
+  hungLeader,
+  slowApply,
+  clockDrift,
+  clockSteps,
+  unevenLinks,
+  corruptLinks,
+  swizzle,
+  oddPartitions,
+  rollingUpgrade,
+  clientPartitions,
+  leaderHunt,
+  defragStorm,
+  allAlone,
+  calmChanges,
+  hastyChanges,
+  oneEntryAtATime,
+  replacedMachines,
+  oneKindOfMessage,
+  returningMachines,
+  v2Keys,
+  v2Watches,
+  badClients,
+  forgedMessages,
+  hostileRequests,
+  autoCompaction,
+  carelessOperators,
+];
+
+/**
+ * Every scenario that `detcd` knows. Their seeds draw bounds of members and clients, too (sim/services/etcd/knobs.ts), and beside each story faults
+ * follow what its members do (sim/services/etcd/strikes.ts), unless it says that it promises too much for that: `strikes: false`.
+ */
+export const catalogue: readonly Scenario[] = stories.map((story) => {
+  return { knobs: 'drawn', strikes: true, ...story };
+});

@@ -1,0 +1,441 @@
+/**
+ * What Redis keeps, and what it loses. Clients write keys that nobody else writes, note each write that was acknowledged, and in the end, when all is
+ * mended and quiet, look which of them are there.
+ *
+ * Three stories are the same cut, seed for seed: the primary stays with some of the clients, alone or with one replica, while a majority elects
+ * another. They differ in one setting, so their numbers can be compared.
+ */
+import {
+  anyFaults,
+  type Client,
+  impossible,
+  type Look,
+  type Observed,
+  type ScenarioCheck,
+  type Script,
+  type Story,
+  system,
+  type SystemModel,
+  type SystemScenario,
+} from '../../sim/runtimes/callback/api.ts';
+import type { Command, RedisSettings } from './redis.ts';
+import { redis, type RedisProgram } from './redis_sentinel.ts';
+
+/** Failovers within a story of half a minute; the defaults would take minutes. */
+export const quick: Partial<RedisSettings> = { downAfterMs: 3000, failoverTimeoutMs: 3000 };
+
+// --- clients
+
+/** Longer than a failover and the time after which an old primary is told to follow. */
+const settledMs = 20_000;
+
+interface Writing {
+  /** After each write: so many replicas are to confirm it, or it does not count as acknowledged. */
+  readonly wait?: number;
+  /** They also write and read keys in common, which `registers` judges. */
+  readonly shares?: boolean;
+}
+
+/** Like the usual libraries: asks a sentinel who is primary, and stays with it until something goes wrong. */
+export function* findPrimary(client: Client): Script<number> {
+  for (;;) {
+    const found = yield* ask(client, client.random.pick(client.members), ['sentinel', 'primary']);
+    if (typeof found === 'number') return found;
+    yield* client.sleep(50);
+  }
+}
+
+/** Null: refused, or no answer. */
+function* ask(client: Client, member: number, command: Command, judged = false): Script<unknown> {
+  const answer = yield* client.ask(member, command, { timeoutMs: 500, judged });
+  return answer.status === 'ok' ? answer.answer : null;
+}
+
+function writing({ wait = 0, shares = false }: Writing = {}): (client: Client) => Script {
+  return function* workload(client) {
+    const prefix = `c${client.number}-`;
+    let primary = yield* findPrimary(client);
+    for (let i = 1; !client.over; i++) {
+      let isStored = (yield* ask(client, primary, ['set', `${prefix}${i}`, 'x'])) === 'OK';
+      if (isStored && wait > 0) isStored = Number(yield* ask(client, primary, ['wait', wait, 200])) >= wait;
+      if (isStored) client.note('acknowledged', [i, primary]);
+      else primary = yield* findPrimary(client);
+      if (shares) yield* share(client, primary, i);
+      yield* client.sleep(client.random.between(20, 80));
+    }
+    yield* client.sleep(settledMs);
+    for (;;) {
+      const keys = yield* ask(client, yield* findPrimary(client), ['keys', prefix]);
+      if (Array.isArray(keys)) {
+        client.note(
+          'found',
+          keys.map((key) => Number(String(key).slice(prefix.length))),
+        );
+        return;
+      }
+      yield* client.sleep(100);
+    }
+  };
+}
+
+function* share(client: Client, primary: number, i: number): Script {
+  const key = client.random.pick(['a', 'b']);
+  const writes = client.random.chance(1, 2);
+  yield* ask(client, primary, writes ? ['set', key, `${client.number}-${i}`] : ['get', key], true);
+}
+
+/** Keys of one server that everybody asks. */
+const registers: SystemModel = {
+  initial: null,
+  part: ([, key]: Command) => String(key),
+  writes: ([name]: Command) => name === 'set',
+  step: (now: unknown, [name, , value]: Command, answer: unknown) => {
+    if (name === 'set') return value;
+    return answer === undefined || answer === now ? now : impossible;
+  },
+};
+
+// --- what became of their writes
+
+interface Write {
+  readonly client: number;
+  readonly number: number;
+  /** Who acknowledged it, and when. */
+  readonly by: number;
+  readonly ms: number;
+}
+
+/** All acknowledged writes, and those that are gone. */
+export function lostWrites({ notes }: Observed): {
+  readonly writes: readonly Write[];
+  readonly lost: readonly Write[];
+} {
+  const found = new Map(
+    notes.flatMap(({ topic, client, data }) =>
+      topic === 'found' ? [[client, new Set(data as readonly number[])] as const] : [],
+    ),
+  );
+  const writes = notes
+    .filter(({ topic }) => topic === 'acknowledged')
+    .map(({ client, data, ns }) => {
+      const [number = 0, by = 0] = data as readonly number[];
+      return { client, number, by, ms: ns / 1e6 };
+    });
+  return { writes, lost: writes.filter(({ client, number }) => found.get(client)?.has(number) === false) };
+}
+
+/** `c1 12 to 40, c3 7`: the first and the last of each client. */
+function namesOf(writes: readonly Write[]): string {
+  const numbers = new Map<number, number[]>();
+  for (const { client, number } of writes) numbers.set(client, [...(numbers.get(client) ?? []), number]);
+  const names = [...numbers].map(([client, [first = 0, ...more]]) => {
+    const last = more.at(-1);
+    return `c${client}'s ${last === undefined ? first : `${first} to ${last}`}`;
+  });
+  return names.join(', ');
+}
+
+const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
+
+function told(lost: readonly Write[], of: number): string {
+  const times = lost.map(({ ms }) => ms);
+  const when = `acknowledged from ${seconds(Math.min(...times))} to ${seconds(Math.max(...times))}`;
+  return `${lost.length} of ${of} acknowledged writes are gone: ${namesOf(lost)}, ${when}`;
+}
+
+/** `broken`: those among the lost that Redis does promise to keep. */
+function judgeWrites(
+  guarantee: string,
+  broken: (lost: readonly Write[]) => readonly Write[],
+): NonNullable<SystemScenario['judge']> {
+  return (observed): readonly ScenarioCheck[] => {
+    const { writes, lost } = lostWrites(observed);
+    const wrong = broken(lost);
+    const blind = observed.woundDown ? [] : ['not every client could look in the end what is left'];
+    const sentences = [...(wrong.length === 0 ? [] : [told(wrong, writes.length)]), ...blind];
+    const check = {
+      name: 'acknowledged writes stay',
+      guarantee,
+      detail: `all ${writes.length} are there`,
+      violations: sentences.map((sentence) => ({ sentence, atNs: observed.healedNs })),
+    };
+    return [lost.length > wrong.length ? { ...check, notPromised: told(lost, writes.length) } : check];
+  };
+}
+
+const everyOne = (lost: readonly Write[]): readonly Write[] => lost;
+const none = (): readonly Write[] => [];
+
+const loses = (goal: string) => ({
+  goal,
+  when: (_: unknown, observed: Observed) => lostWrites(observed).lost.length > 0,
+});
+
+// --- what holds for all machines, in every story
+
+function programs(machines: readonly Look[]): readonly (RedisProgram & { readonly number: number })[] {
+  return machines.flatMap(({ number, program }) =>
+    program !== null && 'server' in program ? [{ ...(program as RedisProgram), number }] : [],
+  );
+}
+
+function oneElectedPerEpoch(machines: readonly Look[]): string | null {
+  const elected = new Map<number, number>();
+  for (const { number, program } of machines) {
+    const epoch =
+      program !== null && 'sentinel' in program ? (program as RedisProgram).sentinel.electedIn : 0;
+    if (epoch === 0) continue;
+    const other = elected.get(epoch);
+    if (other !== undefined)
+      return `the sentinels of n${other} and n${number} were both elected in epoch ${epoch}`;
+    elected.set(epoch, number);
+  }
+  return null;
+}
+
+function replicasHoldTheSame(machines: readonly Look[]): string | null {
+  const all = programs(machines);
+  const [primary, ...more] = all.filter(({ server }) => server.primary === 0);
+  if (primary === undefined || more.length > 0)
+    return `${more.length + (primary === undefined ? 0 : 1)} machines are primaries`;
+  const { values, stream } = primary.server;
+  for (const { number, server } of all) {
+    const isSame =
+      server.values.size === values.size &&
+      [...values].every(([key, value]) => server.values.get(key) === value);
+    if (!isSame || server.stream.end !== stream.end)
+      return `n${number} holds ${server.values.size} keys up to offset ${server.stream.end}, its primary n${primary.number} ${values.size} up to ${stream.end}`;
+  }
+  return null;
+}
+
+const common = {
+  members: 5,
+  membersMin: 3,
+  clients: 4,
+  durationMs: 20_000,
+  // Redis speaks TCP: what comes, comes in order.
+  links: { reorderPer10k: 0 },
+  windDownMs: 60_000,
+  invariant: oneElectedPerEpoch,
+  atEnd: replicasHoldTheSame,
+} as const satisfies Partial<SystemScenario>;
+
+// --- a failover while the old primary still serves
+
+function* cutPrimaryOff(story: Story): Script {
+  yield* story.sleepBetween(3000, 6000);
+  const primary = story.leader();
+  const side = [primary, ...story.some(story.random.below(2), story.others(primary))];
+  const clients = Array.from({ length: story.clientCount }, (_, i) => story.endpointOfClient(i + 1));
+  const half = Math.ceil(clients.length / 2);
+  story.partition([...side, ...clients.slice(0, half)], [...story.others(...side), ...clients.slice(half)]);
+  yield* story.sleepBetween(6000, 10_000);
+  story.heal();
+}
+
+const noPromise = 'Redis promises no acknowledged write across a failover: replication is asynchronous.';
+
+const failover = system({
+  ...common,
+  name: 'redis-failover',
+  sentence:
+    'The primary is cut off with some clients, and goes on acknowledging writes while another is elected.',
+  program: redis(quick),
+  workload: writing(),
+  nemesis: cutPrimaryOff,
+  judge: judgeWrites(noPromise, none),
+  sometimes: [loses('a failover lost acknowledged writes')],
+});
+
+const minReplicasMaxLagMs = 2000;
+
+/** Those lost that were acknowledged longer after the first than the lag and a little. After a pause another loss begins. */
+function afterLag(lost: readonly Write[]): readonly Write[] {
+  let firstMs = 0;
+  let lastMs = -Infinity;
+  return lost.filter(({ ms }) => {
+    if (ms - lastMs > 1000) firstMs = ms;
+    lastMs = ms;
+    return ms - firstMs > minReplicasMaxLagMs + 200;
+  });
+}
+
+const minReplicas = system({
+  ...failover,
+  name: 'redis-min-replicas',
+  sentence:
+    'The same cut, but a primary that heard from fewer than two replicas for 2 s refuses writes: fewer are lost.',
+  program: redis({ ...quick, minReplicasToWrite: 2, minReplicasMaxLagMs }),
+  judge: judgeWrites(
+    'With min-replicas-to-write a primary that is cut off loses no more than min-replicas-max-lag.',
+    afterLag,
+  ),
+});
+
+const waiting = system({
+  ...failover,
+  name: 'redis-wait',
+  sentence:
+    'The same cut, but a write counts when WAIT says that one replica has it: lost if that one was cut off, too.',
+  workload: writing({ wait: 1 }),
+});
+
+// --- the power fails everywhere
+
+const powerLossMs = 10_000;
+
+function* powerLoss(story: Story): Script {
+  yield* story.sleep(powerLossMs);
+  for (const member of story.members) story.crash(member, 'drop');
+  yield* story.sleepBetween(100, 1000);
+  for (const member of story.members) story.restart(member);
+}
+
+const everySecond = system({
+  ...common,
+  name: 'redis-power-loss',
+  sentence: 'All machines lose power at once; the append-only file was synced every second.',
+  program: redis(quick),
+  workload: writing(),
+  nemesis: powerLoss,
+  judge: judgeWrites(
+    'With appendfsync everysec a loss of power takes at most the last two seconds.',
+    (lost) => lost.filter(({ ms }) => ms < powerLossMs - 2000 || ms > powerLossMs + 100),
+  ),
+  sometimes: [loses('the last second of acknowledged writes was lost')],
+});
+
+/** The first primary fails for good. Then all the others lose power. */
+function* failoverAndPowerLoss(story: Story): Script {
+  yield* story.sleepBetween(1000, 2000);
+  const first = story.leader();
+  story.crash(first, 'drop');
+  yield* story.untilLeader(12_000, first);
+  yield* story.sleepBetween(1000, 4000);
+  for (const member of story.others(first)) story.crash(member, 'drop');
+  yield* story.sleepBetween(100, 1000);
+  for (const member of story.others(first)) story.restart(member);
+}
+
+const always = system({
+  ...everySecond,
+  name: 'redis-fsync-always',
+  sentence:
+    'A new primary is elected, then all lose power; it synced every write before its answer, and loses none.',
+  program: redis({ ...quick, appendfsync: 'always' }),
+  nemesis: failoverAndPowerLoss,
+  judge: judgeWrites(
+    'With appendfsync always a write is on the disk of its primary before the answer, and outlives a loss of power.',
+    (lost) => lost.filter(({ by }) => by !== 1),
+  ),
+  sometimes: [],
+});
+
+// --- what it does promise
+
+/** Replicas come and go; the primary is well. */
+function* troubledReplicas(story: Story): Script {
+  for (;;) {
+    yield* story.sleepBetween(200, 2000);
+    const replica = story.random.pick(story.followers());
+    const what = story.random.below(3);
+    if (what === 0) yield* story.bounce(replica, story.random.between(100, 3000));
+    else {
+      if (what === 1) story.isolate(replica);
+      else story.pause(replica);
+      yield* story.sleepBetween(100, 4000);
+      if (what === 1) story.heal();
+      else story.resume(replica);
+    }
+  }
+}
+
+const steadyPrimary = system({
+  ...common,
+  name: 'redis-steady-primary',
+  sentence:
+    'Replicas crash, pause and are cut off while the primary is well: nothing is lost, and all catch up.',
+  program: redis({ ...quick, backlogChars: 5000 }),
+  workload: writing({ shares: true }),
+  model: registers,
+  nemesis: troubledReplicas,
+  judge: judgeWrites('A primary that neither fails nor is replaced loses nothing.', everyOne),
+});
+
+/** One replica after the other falls behind, the last one shortly before the primary fails. */
+function* replicasFallBehind(story: Story): Script {
+  yield* story.sleepBetween(3000, 6000);
+  const primary = story.leader();
+  for (const replica of story.random.shuffle(story.followers())) {
+    story.cutOneWay([primary], [replica]);
+    yield* story.sleepBetween(100, 500);
+  }
+  story.crash(primary, 'drop');
+  story.heal();
+}
+
+const bestReplica = system({
+  ...failover,
+  name: 'redis-best-replica',
+  sentence:
+    'The replicas fall behind one by one, and the primary fails: the one with the largest offset takes over.',
+  workload: writing({ wait: 1 }),
+  nemesis: replicasFallBehind,
+  judge: judgeWrites(
+    'What WAIT confirmed is kept as long as the replica that has it can be elected.',
+    everyOne,
+  ),
+  sometimes: [],
+});
+
+/** Slow links and disks, so that several sentinels ask for votes at once, and voters that crash between two candidates. */
+function* disputedElections(story: Story): Script {
+  story.links({ delayMinMs: 20, delayMeanMs: 100, reorderPer10k: 0 });
+  for (const member of story.members) story.slowDisk(member, { syncMinMs: 20, syncMeanMs: 100 });
+  for (;;) {
+    const primary = yield* story.untilLeader();
+    if (primary === 0) continue;
+    story.crash(primary, 'drop');
+    yield* story.sleepBetween(3000, 4500);
+    for (let i = 0; i < 5; i++) {
+      // Two votes more make a second majority.
+      const voters = story.some(2, story.others(primary));
+      for (const voter of voters) story.crash(voter, 'drop');
+      yield* story.sleepBetween(1, 20);
+      for (const voter of voters) story.restart(voter);
+      yield* story.sleepBetween(100, 500);
+    }
+    yield* story.sleepBetween(1000, 6000);
+    story.restart(primary);
+  }
+}
+
+const elections = system({
+  ...failover,
+  name: 'redis-elections',
+  sentence:
+    'Primaries fail again and again, sentinels ask for votes at once and crash: one at most is elected per epoch.',
+  durationMs: 60_000,
+  nemesis: disputedElections,
+});
+
+const anything = system({
+  ...failover,
+  name: 'redis-any-faults',
+  sentence:
+    'Machines crash, pause and lose each other: whatever is lost, all agree in the end on one primary and its data.',
+  nemesis: anyFaults,
+});
+
+export const redisStories: readonly SystemScenario[] = [
+  steadyPrimary,
+  failover,
+  minReplicas,
+  waiting,
+  bestReplica,
+  elections,
+  anything,
+  everySecond,
+  always,
+];

@@ -1,0 +1,128 @@
+/**
+ * How numbers, times and colours are written in a terminal, and text in HTML; and the one line on stderr that is rewritten while something
+ * goes on.
+ */
+import { printable } from '../../core/base/bytes.ts';
+import { colourCode, rewriteLine } from '../../core/serve/host/printing.ts';
+import { inSeconds } from '../trace/moment_text.ts';
+
+/** With a comma before every three digits: `12,345`. */
+export function grouped(value: number): string {
+  return String(value).replace(/\B(?=(\d{3})+(?!\d))/g, ',');
+}
+
+/** Nanoseconds as seconds with milliseconds: `12.345 s`. */
+export function seconds(ns: number): string {
+  return `${(ns / 1e9).toFixed(3)} s`;
+}
+
+export function plural(count: number, one: string, many = `${one}s`): string {
+  return `${grouped(count)} ${count === 1 ? one : many}`;
+}
+
+const codes = { bold: '1', dim: '2', red: '31', green: '32', yellow: '33' } as const;
+export type Style = (text: string, style: keyof typeof codes) => string;
+
+/** Colours only on a terminal, and only where the person has not asked for none (https://no-color.org). */
+export function styleFor(stream: { readonly isTTY?: boolean }): Style {
+  const on = stream.isTTY === true && process.env['NO_COLOR'] === undefined;
+  return (text, style) => (on ? colourCode(codes[style]) + text + colourCode('0') : text);
+}
+
+/**
+ * Breaks text at spaces so that no line is longer than `width`; further lines are indented. Moments are told in seconds. A line's end in a key
+ * or a value is shown: what stands behind it shall not look like a line of ours.
+ */
+export function wrapped(text: string, indent: string, width = 100): string {
+  const lines: string[] = [];
+  let line = '';
+  for (const word of printable(inSeconds(text)).split(' ')) {
+    if (line.length > 0 && indent.length + line.length + 1 + word.length > width) {
+      lines.push(line);
+      line = word;
+    } else {
+      line = line.length === 0 ? word : `${line} ${word}`;
+    }
+  }
+  lines.push(line);
+  return lines.map((part) => indent + part).join('\n');
+}
+
+/** `45 s`, `3 min 20 s`, `2 h 5 min`. */
+export function leftText(ms: number): string {
+  const whole = Math.round(ms / 1000);
+  if (whole < 60) return `${whole} s`;
+  const minutes = Math.floor(whole / 60);
+  if (minutes < 60) return `${minutes} min ${whole % 60} s`;
+  return `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
+}
+
+export function escapedHtml(text: string): string {
+  return text.replace(/&/g, '&amp;').replace(/</g, '&lt;').replace(/>/g, '&gt;').replace(/"/g, '&quot;');
+}
+
+const redrawMs = 80;
+
+/** One line on stderr that is rewritten while a run goes on; nothing when stderr is no terminal. */
+export class Progress {
+  private readonly on: boolean;
+  private readonly label: string;
+  private drawnAtMs = 0;
+
+  constructor(label: string, on: boolean) {
+    this.label = label;
+    this.on = on && process.stderr.isTTY;
+  }
+
+  update(nowNs: number, endNs: number): void {
+    if (!this.on) return;
+    const nowMs = performance.now();
+    if (nowMs - this.drawnAtMs < redrawMs) return;
+    this.drawnAtMs = nowMs;
+    const width = 24;
+    const filled = Math.min(width, Math.round((nowNs / endNs) * width));
+    const bar = '█'.repeat(filled) + '░'.repeat(width - filled);
+    rewriteLine(`${this.label}  ${bar}  ${seconds(nowNs)} of ${seconds(endNs)} virtual `);
+  }
+
+  clear(): void {
+    if (this.on) rewriteLine('');
+  }
+}
+
+/** How long a search may go on, in real time, with a line on stderr that says how far it is; no line when stderr is no terminal. */
+export class Budget {
+  private readonly startMs = performance.now();
+  private readonly limitMs: number;
+  private readonly label: string;
+  private readonly on: boolean;
+  private drawnAtMs = -Infinity;
+
+  constructor(limitMs: number, label: string, on: boolean) {
+    this.limitMs = limitMs;
+    this.label = label;
+    this.on = on && process.stderr.isTTY;
+  }
+
+  get elapsedMs(): number {
+    return performance.now() - this.startMs;
+  }
+
+  get goesOn(): boolean {
+    return this.elapsedMs < this.limitMs;
+  }
+
+  show(text: string): void {
+    if (!this.on) return;
+    const nowMs = performance.now();
+    if (nowMs - this.drawnAtMs < redrawMs) return;
+    this.drawnAtMs = nowMs;
+    const leftMs = Math.max(0, this.limitMs - this.elapsedMs);
+    const left = leftMs === Infinity ? '' : `, ${Math.ceil(leftMs / 1000)} s left`;
+    rewriteLine(`${this.label}  ${text}${left}`);
+  }
+
+  clear(): void {
+    if (this.on) rewriteLine('');
+  }
+}

@@ -1,0 +1,456 @@
+/**
+ * Users, roles and permissions as etcd documents them, and whether all answers are those of one order: `checkAuth`.
+ *
+ *     client 1   grants role r to user u                  |----|
+ *     client 2   as u: put(a, 1): permission denied                  |----|      <- broken: r may write a, and nobody took it away
+ *
+ * The model holds who may do what. It is asked about changes and reads of that, about signing in, and about every read and write of a key while
+ * auth may be on. It knows nothing of keys: a put with a lease needs a right to all the lease's keys, so that only a success says something.
+ */
+import type { Permission } from '../../../../core/api/auth.ts';
+import { type ErrorName, errors } from '../../../../core/api/errors.ts';
+import type { RequestOp } from '../../../../core/api/kv.ts';
+import {
+  type AuthRequest,
+  type ClientRequest,
+  isAuthRequest,
+  type SuccessResponse,
+} from '../../../../core/api/rpcs.ts';
+import { type ByteString, compareStrings, emptyByteString, fromText, toText } from '../../../../core/base/bytes.ts';
+import { requestText } from './history/call_words.ts';
+import {
+  type AuthInput,
+  type AuthOperation,
+  type AuthOutput,
+  isOneKey,
+  noLease,
+  type SignIn,
+  toTheEnd,
+} from './history/etcd_history.ts';
+import { judgeHistory } from '../../../checkers/linearizability/check.ts';
+import { impossible, type Model } from '../../../checkers/linearizability/model.ts';
+import type { Guarantee, HistoryCheck, HistoryViolation, TimeText } from '../../../checkers/linearizability/report.ts';
+
+/** Requests that are about users and roles themselves. */
+export function isAboutAuth(request: ClientRequest): request is AuthRequest | SignIn {
+  return request.kind === 'authenticate' || isAuthRequest(request);
+}
+
+/** Refusals that say something about users and roles; others are about a token, which the client renews, or about nothing at all. */
+const refusals = [
+  ...(['rootUserNotExist', 'rootRoleNotExist', 'authNotEnabled', 'invalidAuthManagement'] as const),
+  ...([
+    'userAlreadyExist',
+    'userEmpty',
+    'userNotFound',
+    'roleAlreadyExist',
+    'roleEmpty',
+    'roleNotFound',
+  ] as const),
+  ...(['roleNotGranted', 'permissionNotGranted', 'permissionNotGiven'] as const),
+  ...(['authFailed', 'noPasswordUser', 'permissionDenied'] as const),
+] satisfies readonly ErrorName[];
+type Refusal = (typeof refusals)[number];
+
+const refusalsByText: ReadonlyMap<string, Refusal> = new Map(
+  refusals.map((name) => [errors[name].message, name]),
+);
+
+export function authRefusalOf(message: string): Refusal | null {
+  return refusalsByText.get(message) ?? null;
+}
+
+// --- the model
+
+interface User {
+  /** Null: none will do. */
+  readonly password: ByteString | null;
+  readonly roles: readonly ByteString[];
+}
+
+interface AuthState {
+  readonly enabled: boolean;
+  /** Ascending by name, as roles. */
+  readonly users: ReadonlyMap<ByteString, User>;
+  readonly roles: ReadonlyMap<ByteString, readonly Permission[]>;
+  /** All of it; equal for equal states. */
+  readonly text: string;
+}
+
+type Parts = Omit<AuthState, 'text'>;
+
+function stateOf({ enabled, users, roles }: Parts): AuthState {
+  const text = JSON.stringify([enabled, [...users], [...roles]]);
+  return { enabled, users, roles, text };
+}
+
+const root = fromText('root');
+
+function isRoot(user: User | undefined): boolean {
+  return user?.roles.includes(root) === true;
+}
+
+export const authModel: Model<AuthState, AuthInput, AuthOutput> = {
+  initial: stateOf({ enabled: false, users: new Map(), roles: new Map() }),
+  key: ({ text }) => text,
+  writes: ({ request }) => isAboutAuth(request) && !isRead(request),
+  step(state, { user, password, request }, output) {
+    if (!isAboutAuth(request)) {
+      const isSignedIn = password === undefined || state.users.get(user ?? root)?.password === password;
+      // A token ends with the password, or the user, that it was given for.
+      if (state.enabled && user !== null && !isSignedIn && typeof output !== 'string') return impossible;
+      return mayDo(state, user, request, output) ? state : impossible;
+    }
+    const found = malformed(request) ?? refusal(state, user, request) ?? answer(state, request);
+    if (typeof found === 'string') return output === found ? state : impossible;
+    if (output === undefined) return found.state;
+    return typeof output !== 'string' && found.fits(output) ? found.state : impossible;
+  },
+  describe: ({ user, request }, output) => {
+    const who = user === null ? '' : ` as ${toText(user)}`;
+    const told =
+      output === undefined ? '' : typeof output === 'string' ? `: ${errors[output].message}` : ': done';
+    return `${requestWords(request)}${who}${told}`;
+  },
+  describeState: ({ enabled, users }) =>
+    `auth is ${enabled ? 'on' : 'off'}, and there are the users ${[...users].map(([name, { roles }]) => `${toText(name)} (${roles.map(toText).join(', ')})`).join(', ')}`,
+};
+
+/** `role grant permission r1 READ a c` */
+function requestWords(request: AuthInput['request']): string {
+  if (!isAboutAuth(request)) return requestText(request);
+  const texts = (body: object): string[] =>
+    Object.values(body).flatMap((each: unknown) =>
+      typeof each === 'string' && each !== ''
+        ? [toText(each as ByteString)]
+        : isObject(each)
+          ? texts(each)
+          : [],
+    );
+  const { kind, ...body } = request;
+  return [kind.replaceAll('_', ' '), ...texts(body)].join(' ');
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === 'object' && value !== null;
+}
+
+function isRead({ kind }: AuthRequest | SignIn): boolean {
+  return ['authenticate', 'user_get', 'user_list', 'role_get', 'role_list'].includes(kind);
+}
+
+/** A permission on no key is refused whoever asks. */
+function malformed(request: AuthInput['request']): Refusal | null {
+  const perm = request.kind === 'role_grant_permission' ? request.role_grant_permission.perm : undefined;
+  if (perm === undefined) return null;
+  const { low, high } = spanOf(perm.key, perm.range_end);
+  return low === '' || (high !== null && high <= low) ? 'invalidAuthManagement' : null;
+}
+
+/** Why somebody may not ask that; null: he may. */
+function refusal(
+  { enabled, users }: AuthState,
+  name: ByteString | null,
+  request: AuthRequest | SignIn,
+): Refusal | null {
+  if (!enabled || request.kind === 'authenticate') return null;
+  if (name === null) return 'userEmpty';
+  const user = users.get(name);
+  if (isRoot(user)) return null;
+  if (request.kind === 'user_get' && request.user_get.name === name) return null;
+  if (request.kind === 'role_get' && user?.roles.includes(request.role_get.role) === true) return null;
+  return 'permissionDenied';
+}
+
+interface Answer {
+  readonly state: AuthState;
+  /** Whether the answer says what it must. */
+  readonly fits: (response: SuccessResponse) => boolean;
+}
+
+function answer(state: AuthState, request: AuthRequest | SignIn): Answer | Refusal {
+  const { users, roles } = state;
+  const saying = (fits: Answer['fits']): Answer => ({ state, fits });
+  switch (request.kind) {
+    case 'authenticate':
+      return signIn(state, request.authenticate.name, request.authenticate.password) ?? saying(() => true);
+    case 'user_get': {
+      const user = users.get(request.user_get.name);
+      if (user === undefined) return 'userNotFound';
+      return saying((told) => told.kind === 'user_get' && areSame(told.user_get.roles, user.roles));
+    }
+    case 'role_get': {
+      const permissions = roles.get(request.role_get.role);
+      if (permissions === undefined) return 'roleNotFound';
+      const texts = permissions.map(permissionText);
+      return saying(
+        (told) => told.kind === 'role_get' && areSame(told.role_get.perm.map(permissionText), texts),
+      );
+    }
+    case 'user_list':
+      return saying((told) => told.kind === 'user_list' && areSame(told.user_list.users, [...users.keys()]));
+    case 'role_list': {
+      // etcd looks for names below the byte 0xff, with which no text begins.
+      const names = [...roles.keys()].filter((name) => name < '\xff');
+      return saying((told) => told.kind === 'role_list' && areSame(told.role_list.roles, names));
+    }
+    default: {
+      const changed = change(state, request);
+      if (typeof changed === 'string') return changed;
+      return { state: changed === state ? state : stateOf(changed), fits: () => true };
+    }
+  }
+}
+
+function signIn({ enabled, users }: AuthState, name: ByteString, password: ByteString): Refusal | null {
+  if (!enabled) return 'authNotEnabled';
+  const user = users.get(name);
+  if (user?.password === null) return 'noPasswordUser';
+  return user?.password === password ? null : 'authFailed';
+}
+
+/** In any order. */
+function areSame(told: readonly string[], held: readonly string[]): boolean {
+  const inOrder = held.toSorted(compareStrings);
+  return (
+    told.length === held.length && told.toSorted(compareStrings).every((each, at) => each === inOrder[at])
+  );
+}
+
+function permissionText({ permType, key, range_end }: Permission): string {
+  return JSON.stringify([permType, key, range_end]);
+}
+
+type Change = Exclude<AuthRequest, { readonly kind: 'user_get' | 'user_list' | 'role_get' | 'role_list' }>;
+
+/** The state after a change, the same one if it is so already, or why it can't be. */
+function change(state: AuthState, request: Change): Parts | Refusal {
+  const { enabled, users } = state;
+  switch (request.kind) {
+    case 'auth_enable':
+      if (enabled) return state;
+      if (!users.has(root)) return 'rootUserNotExist';
+      return isRoot(users.get(root)) ? { ...state, enabled: true } : 'rootRoleNotExist';
+    case 'auth_disable':
+      return enabled ? { ...state, enabled: false } : state;
+    case 'user_add': {
+      const { name, password = emptyByteString, options } = request.user_add;
+      if (name === '') return 'userEmpty';
+      if (users.has(name)) return 'userAlreadyExist';
+      return withUser(state, name, { password: options?.no_password === true ? null : password, roles: [] });
+    }
+    case 'user_delete': {
+      const { name } = request.user_delete;
+      if (enabled && name === root) return 'invalidAuthManagement';
+      return users.has(name) ? withUser(state, name, null) : 'userNotFound';
+    }
+    case 'user_change_password': {
+      const { name, password = emptyByteString } = request.user_change_password;
+      const user = users.get(name);
+      if (user === undefined) return 'userNotFound';
+      return withUser(state, name, { ...user, password: user.password === null ? null : password });
+    }
+    case 'user_grant_role':
+    case 'user_revoke_role':
+      return changeRoles(state, request);
+    default:
+      return changeRole(state, request);
+  }
+}
+
+function changeRoles(
+  state: AuthState,
+  request: Extract<Change, { readonly kind: 'user_grant_role' | 'user_revoke_role' }>,
+): Parts | Refusal {
+  const isGrant = request.kind === 'user_grant_role';
+  const [name, role] = isGrant
+    ? [request.user_grant_role.user, request.user_grant_role.role]
+    : [request.user_revoke_role.name, request.user_revoke_role.role];
+  if (!isGrant && state.enabled && name === root && role === root) return 'invalidAuthManagement';
+  const user = state.users.get(name);
+  if (user === undefined) return 'userNotFound';
+  const others = user.roles.filter((each) => each !== role);
+  const hasIt = others.length < user.roles.length;
+  if (!isGrant) return hasIt ? withUser(state, name, { ...user, roles: others }) : 'roleNotGranted';
+  if (role !== root && !state.roles.has(role)) return 'roleNotFound';
+  return hasIt ? state : withUser(state, name, { ...user, roles: [...others, role].sort(compareStrings) });
+}
+
+function changeRole(
+  state: AuthState,
+  request: Extract<Change, { readonly kind: `role_${string}` }>,
+): Parts | Refusal {
+  const { enabled, users, roles } = state;
+  switch (request.kind) {
+    case 'role_add': {
+      const { name } = request.role_add;
+      if (name === '') return 'roleEmpty';
+      return roles.has(name) ? 'roleAlreadyExist' : withRole(state, name, []);
+    }
+    case 'role_delete': {
+      const { role } = request.role_delete;
+      if (enabled && role === root) return 'invalidAuthManagement';
+      if (!roles.has(role)) return 'roleNotFound';
+      const without = [...users].map(([name, user]) => {
+        return [name, { ...user, roles: user.roles.filter((each) => each !== role) }] as const;
+      });
+      return { ...withRole(state, role, null), users: new Map(without) };
+    }
+    case 'role_grant_permission': {
+      const { name, perm } = request.role_grant_permission;
+      if (perm === undefined) return 'permissionNotGiven';
+      const permissions = roles.get(name);
+      if (permissions === undefined) return 'roleNotFound';
+      return withRole(state, name, [...permissions.filter((each) => !isOnSame(each, perm)), perm]);
+    }
+    case 'role_revoke_permission': {
+      const { role, key, range_end = emptyByteString } = request.role_revoke_permission;
+      const permissions = roles.get(role);
+      if (permissions === undefined) return 'roleNotFound';
+      const left = permissions.filter((each) => !isOnSame(each, { key, range_end }));
+      return left.length < permissions.length ? withRole(state, role, left) : 'permissionNotGranted';
+    }
+  }
+}
+
+function isOnSame(a: Permission, b: Pick<Permission, 'key' | 'range_end'>): boolean {
+  return a.key === b.key && a.range_end === b.range_end;
+}
+
+function withUser(state: Parts, name: ByteString, user: User | null): Parts {
+  return { ...state, users: withEntry(state.users, name, user) };
+}
+
+/** Permissions stand in one order, so that equal roles look alike. */
+function withRole(state: Parts, name: ByteString, permissions: readonly Permission[] | null): Parts {
+  const ordered = permissions?.toSorted((a, b) => compareStrings(permissionText(a), permissionText(b)));
+  return { ...state, roles: withEntry(state.roles, name, ordered ?? null) };
+}
+
+function withEntry<Value>(
+  map: ReadonlyMap<ByteString, Value>,
+  name: ByteString,
+  value: Value | null,
+): Map<ByteString, Value> {
+  const entries = [...map].filter(([each]) => each !== name);
+  if (value !== null) entries.push([name, value]);
+  return new Map(entries.sort(([a], [b]) => compareStrings(a, b)));
+}
+
+// --- who may read and write
+
+/** Keys from `low` up to `high`, which is not among them; null: no end. */
+interface Span {
+  readonly low: string;
+  readonly high: string | null;
+}
+
+function spanOf(key: ByteString, rangeEnd: ByteString | undefined): Span {
+  if (isOneKey(rangeEnd)) return { low: key, high: `${key}\0` };
+  return { low: key, high: rangeEnd === toTheEnd ? null : (rangeEnd as ByteString) };
+}
+
+/** What a request reads and writes, in whatever branch; `isAll`: nothing else is asked for. */
+interface Needs {
+  readonly read: Span[];
+  readonly write: Span[];
+  isAll: boolean;
+}
+
+function addNeeds(request: RequestOp, needs: Needs): Needs {
+  const { read, write } = needs;
+  if (request.kind === 'range') read.push(spanOf(request.range.key, request.range.range_end));
+  else if (request.kind === 'put') {
+    const { key, prev_kv, lease = noLease } = request.put;
+    write.push(spanOf(key, undefined));
+    if (prev_kv === true) read.push(spanOf(key, undefined));
+    if (lease !== noLease) needs.isAll = false;
+  } else if (request.kind === 'delete_range') {
+    const { key, range_end, prev_kv } = request.delete_range;
+    write.push(spanOf(key, range_end));
+    if (prev_kv === true) read.push(spanOf(key, range_end));
+  } else {
+    for (const { key, range_end } of request.txn.compare) read.push(spanOf(key, range_end));
+    for (const each of [...request.txn.success, ...request.txn.failure]) addNeeds(each, needs);
+  }
+  return needs;
+}
+
+/** Whether the answer fits: done by who may, refused to who may not. */
+function mayDo(
+  state: AuthState,
+  name: ByteString | null,
+  request: RequestOp,
+  output: AuthOutput | undefined,
+): boolean {
+  const isDone = typeof output !== 'string';
+  if (!state.enabled) return isDone;
+  const needs = addNeeds(request, { read: [], write: [], isAll: true });
+  const all = [...needs.read, ...needs.write];
+  if (all.length === 0) return isDone;
+  if (name === null) return output === 'userEmpty';
+  const user = state.users.get(name);
+  if (isRoot(user)) return isDone;
+  // About a range without keys etcd says now this, now that.
+  const isOdd = all.some(({ low, high }) => high !== null && high <= low);
+  if (isOdd || (!needs.isAll && !isDone)) return true;
+  const permissions = (user?.roles ?? []).flatMap((role) => state.roles.get(role) ?? []);
+  const isAllowed =
+    needs.read.every((span) => isCovered(span, permissions, 'WRITE')) &&
+    needs.write.every((span) => isCovered(span, permissions, 'READ'));
+  return isDone ? isAllowed : output === 'permissionDenied' && !isAllowed;
+}
+
+/** Whether each key of the span is in some permission that does not only allow the other thing. */
+function isCovered(
+  { low, high }: Span,
+  permissions: readonly Permission[],
+  other: Permission['permType'],
+): boolean {
+  const spans = permissions
+    .filter(({ permType }) => permType !== other)
+    .map(({ key, range_end }) => spanOf(key, range_end));
+  for (let from = low; ;) {
+    const next = spans.find((each) => each.low <= from && (each.high === null || each.high > from));
+    if (next === undefined) return false;
+    if (next.high === null || (high !== null && next.high >= high)) return true;
+    from = next.high;
+  }
+}
+
+// --- the check
+
+export const authGuarantee = {
+  name: 'users and roles',
+  guarantee:
+    'Everybody reads and writes what his roles allow at that moment, and nothing else; all answers about users, roles and permissions are those of one order of changes (etcd, role-based access control).',
+} as const satisfies Guarantee;
+
+/** If the whole history is too much to order, its first half is judged, and so on. */
+const halvingsMax = 6;
+const stepsMax = 50_000;
+
+export function checkAuth(
+  history: readonly AuthOperation[],
+  time: TimeText | undefined,
+): { readonly checks: readonly HistoryCheck[]; readonly violations: readonly HistoryViolation[] } {
+  const options = { stepsMax, guarantee: authGuarantee, ...(time === undefined ? {} : { time }) };
+  for (let length = history.length, halvings = 0; ; length >>= 1, halvings++) {
+    const part = firstOf(history, length);
+    const report = judgeHistory(part, authModel, options);
+    if (report.verdict === 'unknown' && halvings < halvingsMax) continue;
+    // To find the culprit is to search a dozen times more. Without the steps for that, the last operation would be named.
+    return report.verdict === 'violation'
+      ? judgeHistory(part, authModel, { ...options, stepsMax: 20 * stepsMax })
+      : report;
+  }
+}
+
+/** As it looked when the next one was called. */
+function firstOf(history: readonly AuthOperation[], length: number): readonly AuthOperation[] {
+  const endNs = history[length]?.callNs ?? Infinity;
+  const unanswered = { outcome: { status: 'unknown' }, returnNs: null, returnSequence: null } as const;
+  return history
+    .slice(0, length)
+    .map((each) => (each.returnNs !== null && each.returnNs >= endNs ? { ...each, ...unanswered } : each));
+}

@@ -1,0 +1,209 @@
+/** Histories in our own form, one JSON object per line: docs/CHECKERS.md, "The form of a history". */
+import {
+  readRequest,
+  readResponse,
+  readWatchRequest,
+  readWatchResponse,
+  requestJson,
+  responseJson,
+  watchRequestJson,
+  watchResponseJson,
+} from './call_json.ts';
+import type {
+  ClockBound,
+  EtcdHistory,
+  EtcdOperation,
+  EtcdResponse,
+  PersistedEntry,
+  WatchRecord,
+} from './etcd_history.ts';
+import { type Fields, HistoryFormatError, parseLine } from '../../../../checkers/history/file_reading.ts';
+import type { Outcome } from '../../../../checkers/history/operation.ts';
+import { usualOperation } from './usual_lines.ts';
+
+/** Version of the form that docs/CHECKERS.md describes. */
+const historyVersion = 1;
+
+/** A history in our JSON lines. The first line says so; operations keep their order. */
+export function writeJsonLines(history: EtcdHistory): string {
+  const { fastPpm = 0, slowPpm = 0 } = history.clocks ?? {};
+  const clocks = { ...(fastPpm > 0 ? { fastPpm } : {}), ...(slowPpm > 0 ? { slowPpm } : {}) };
+  const lines: object[] = [{ type: 'history', format: 'detcd', version: historyVersion, ...clocks }];
+  for (const {
+    id,
+    process,
+    client,
+    input,
+    callNs,
+    callSequence,
+    returnNs,
+    returnSequence,
+    outcome,
+  } of history.operations) {
+    lines.push({
+      type: 'operation',
+      id,
+      process,
+      ...(client === undefined ? {} : { client }),
+      call: [callNs, callSequence],
+      return: returnNs === null ? null : [returnNs, returnSequence],
+      request: requestJson(input),
+      status: outcome.status,
+      ...(outcome.status === 'ok' ? { response: responseJson(input, outcome.output) } : {}),
+    });
+  }
+  for (const { id, client, request, callNs, callSequence, responses } of history.watches) {
+    lines.push({
+      type: 'watch',
+      id,
+      ...(client === undefined ? {} : { client }),
+      call: [callNs, callSequence],
+      request: watchRequestJson(request),
+      responses: responses.map((response) => watchResponseJson(request, response)),
+    });
+  }
+  for (const { request, ...entry } of history.persisted ?? [])
+    lines.push({ type: 'persisted', request: requestJson(request), ...entry });
+  return `${lines.map((line) => JSON.stringify(line)).join('\n')}\n`;
+}
+
+/** Whether a file looks like ours: its first line names the format. */
+export function isJsonLines(text: string): boolean {
+  return /^\s*\{\s*"type"\s*:\s*"(?:history|operation|watch|persisted)"/.test(text);
+}
+
+/** A long text in pieces of whole lines, as often as it is asked for: it need never be in memory as one. */
+export type Pieces = () => Iterable<string>;
+
+/** Reads a history out of our JSON lines. Throws HistoryFormatError with line and field. */
+export function parseJsonLines(text: string | Pieces): EtcdHistory {
+  const operations: EtcdOperation[] = [];
+  return { ...readJsonLines(text, (operation) => operations.push(operation)), operations };
+}
+
+/** The same for who need not keep a million objects: operations are handed over one by one, and all else is returned. */
+export function readJsonLines(
+  whole: string | Pieces,
+  take: (operation: EtcdOperation) => void,
+): Omit<EtcdHistory, 'operations'> {
+  const watches: WatchRecord[] = [];
+  const persisted: PersistedEntry[] = [];
+  /** By its id, where an operation stands. */
+  const seen: number[] = [];
+  let clocks: ClockBound | null = null;
+  let isFirst = true;
+  let line = 1;
+  const add = (operation: EtcdOperation): void => {
+    const other = seen[operation.id];
+    if (other !== undefined)
+      throw new HistoryFormatError(
+        line,
+        'field id to be its own',
+        `${operation.id}, the id of the operation in line ${other}, too`,
+      );
+    seen[operation.id] = line;
+    take(operation);
+  };
+  const read = (content: string): void => {
+    const fields = parseLine(line, content);
+    const type = fields.oneOf('type', lineTypes);
+    if (type === 'history') {
+      clocks = readHead(line, fields);
+      if (!isFirst) {
+        throw new HistoryFormatError(line, 'the line of type history before all others', 'one behind others');
+      }
+    } else if (type === 'operation') add(readOperation(fields));
+    else if (type === 'watch') watches.push(readWatch(fields));
+    else {
+      fields.refuseOthers(['type', 'revision', 'request']);
+      persisted.push({ request: readRequest(fields.child('request')), ...fields.maybeInteger('revision') });
+    }
+  };
+  // One by one: a list of a million lines would only be a burden.
+  for (const text of typeof whole === 'string' ? [whole] : whole())
+    for (let at = 0; at < text.length; line++) {
+      const next = text.indexOf('\n', at);
+      const end = next < 0 ? text.length : next;
+      const usual = usualOperation(text, at);
+      const content = usual === null ? text.slice(at, end) : '';
+      at = end + 1;
+      if (usual !== null) add(usual);
+      else if (content.trim() === '') continue;
+      else read(content);
+      isFirst = false;
+    }
+  return {
+    watches,
+    ...(persisted.length === 0 ? {} : { persisted }),
+    ...(clocks === null ? {} : { clocks }),
+  };
+}
+
+/** How far off clocks may have been, if it says so. */
+function readHead(line: number, fields: Fields): ClockBound | null {
+  fields.refuseOthers(['type', 'format', 'version', 'fastPpm', 'slowPpm']);
+  fields.oneOf('format', ['detcd']);
+  const version = fields.integer('version');
+  if (version !== historyVersion) {
+    throw new HistoryFormatError(line, `version ${historyVersion} of the form`, `version ${version}`);
+  }
+  const [fastPpm, slowPpm] = (['fastPpm', 'slowPpm'] as const).map((name) => {
+    const ppm = fields.has(name) ? fields.integer(name) : 0;
+    return ppm >= 0 ? ppm : fields.fail(name, 'at least 0');
+  }) as [number, number];
+  return fastPpm + slowPpm > 0 ? { fastPpm, slowPpm } : null;
+}
+
+const lineTypes = ['history', 'operation', 'watch', 'persisted'] as const;
+const operationFields = [
+  'type',
+  'id',
+  'process',
+  'client',
+  'call',
+  'return',
+  'request',
+  'status',
+  'response',
+];
+const statuses = ['ok', 'fail', 'unknown'] as const;
+
+function readOperation(fields: Fields): EtcdOperation {
+  fields.refuseOthers(operationFields);
+  const [callNs, callSequence] = fields.moment('call');
+  const status = fields.oneOf('status', statuses);
+  const end = fields.has('return') ? fields.moment('return') : null;
+  if (end !== null && (end[0] < callNs || (end[0] === callNs && end[1] < callSequence))) {
+    fields.fail('return', 'later than the call');
+  }
+  const input = readRequest(fields.child('request'));
+  const outcome: Outcome<EtcdResponse> =
+    status === 'ok' ? { status, output: readResponse(fields.child('response'), input) } : { status };
+  if (outcome.status === 'ok' && outcome.output.kind !== 'error' && outcome.output.kind !== input.kind) {
+    fields.fail('response', `an answer to a ${requestJson(input)['kind'] as string}`);
+  }
+  if (status === 'ok' && end === null) fields.fail('return', 'a time, as the status is ok');
+  if (status !== 'ok' && fields.has('response'))
+    fields.fail('response', `left out, as the status is ${status}`);
+  const operation = {
+    id: fields.integer('id'),
+    process: fields.integer('process'),
+    input,
+    callNs,
+    callSequence,
+    returnNs: end === null ? null : end[0],
+    returnSequence: end === null ? null : end[1],
+    outcome,
+  };
+  return fields.has('client') ? { ...operation, client: fields.text('client') } : operation;
+}
+
+function readWatch(fields: Fields): WatchRecord {
+  fields.refuseOthers(['type', 'id', 'client', 'call', 'request', 'responses']);
+  const [callNs, callSequence] = fields.moment('call');
+  const id = fields.integer('id');
+  const client = fields.maybeText('client');
+  const request = readWatchRequest(fields.child('request'));
+  const responses = fields.children('responses').map((each) => readWatchResponse(each, request));
+  return { id, ...client, request, callNs, callSequence, responses };
+}

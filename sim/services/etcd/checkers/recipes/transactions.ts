@@ -1,0 +1,154 @@
+/**
+ * Software transactional memory (etcd: concurrency.STM): between what a transaction read and its commit nobody changed it.
+ *
+ *     transaction 1   reads x of revision 4, commits at revision 9
+ *     transaction 2   writes x, commits at revision 7                  <- broken: transaction 1 should have been refused
+ *
+ * Revisions tell it without a search. Transfers must also keep the sum of all accounts.
+ */
+import { compareNumbers } from '../../../../../core/base/bytes.ts';
+import {
+  foundIn,
+  integers,
+  judged,
+  maybeNs,
+  ofType,
+  onlyTypes,
+  type RecipeForm,
+  type RecipeViolation,
+  texts,
+} from '../../../../checkers/recipes/recipe.ts';
+
+const stmForm: RecipeForm = {
+  recipe: 'stm',
+  name: 'software transactional memory',
+  guarantee:
+    'Between what a transaction read and its commit nobody changed it; transfers keep the sum, and nothing is overdrawn.',
+  head: ['sum'],
+  read: (head, lines) => {
+    const sum = maybeNs(head, 'sum');
+    onlyTypes(lines, sum === null ? ['commit'] : ['commit', 'balance']);
+    const commits = ofType(lines, 'commit', (fields): CommittedTransaction => {
+      fields.refuseOthers(['type', 'revision', 'reads', 'writes']);
+      const reads = fields.children('reads').map((read) => {
+        read.refuseOthers(['key', 'modRevision']);
+        return { key: read.text('key'), modRevision: read.integer('modRevision') };
+      });
+      return { revision: fields.integer('revision'), reads, writes: texts(fields, 'writes') };
+    });
+    const balances = ofType(lines, 'balance', (fields): Balance => {
+      fields.refuseOthers(['type', 'revision', 'amounts']);
+      return { revision: fields.integer('revision'), amounts: integers(fields, 'amounts') };
+    });
+    return {
+      operations: lines.length,
+      judge: () =>
+        judged([
+          ...foundIn(checkTransactions(commits.items), commits),
+          ...(sum === null ? [] : foundIn(checkBalances(balances.items, sum), balances)),
+        ]),
+    };
+  },
+};
+
+export const transactionRecipes: readonly RecipeForm[] = [stmForm];
+
+/** A transaction that was told it committed. */
+export interface CommittedTransaction {
+  /** Of its writes; of a transaction that wrote nothing, the one it read at. */
+  readonly revision: number;
+  readonly reads: readonly { readonly key: string; readonly modRevision: number }[];
+  /** Keys. */
+  readonly writes: readonly string[];
+}
+
+type TransactionRule = 'own revision' | 'nothing of later' | 'serializable';
+
+interface Change {
+  readonly revision: number;
+  /** Who made it, or saw it. */
+  readonly at: number;
+}
+
+/**
+ * Serializability by revisions: between what a transaction read and its commit nobody changed it, it read nothing of later, and each revision is that
+ * of one transaction and its writes. One whose outcome is unknown is left out: what others read of it carries a revision that nobody here owns, and
+ * tells that the key was changed then.
+ */
+export function checkTransactions(
+  transactions: readonly CommittedTransaction[],
+): RecipeViolation<TransactionRule>[] {
+  const changes = new Map<string, Change[]>();
+  const changed = (key: string, change: Change): void => {
+    const known = changes.get(key);
+    if (known === undefined) changes.set(key, [change]);
+    else known.push(change);
+  };
+  const owners = new Map<number, number>();
+  const shared = transactions.flatMap(
+    ({ revision, writes, reads }, at): RecipeViolation<TransactionRule>[] => {
+      for (const key of writes) changed(key, { revision, at });
+      for (const { key, modRevision } of reads) changed(key, { revision: modRevision, at });
+      const other = owners.get(revision);
+      if (writes.length > 0) owners.set(revision, at);
+      if (writes.length === 0 || other === undefined) return [];
+      const sentence = `two transactions wrote and committed at revision ${revision}`;
+      return [{ rule: 'own revision', sentence, involved: [other, at] }];
+    },
+  );
+  for (const list of changes.values()) list.sort((a, b) => a.revision - b.revision || a.at - b.at);
+  return [...shared, ...staleReads(transactions, changes, owners)];
+}
+
+function staleReads(
+  transactions: readonly CommittedTransaction[],
+  changes: ReadonlyMap<string, readonly Change[]>,
+  owners: ReadonlyMap<number, number>,
+): RecipeViolation<TransactionRule>[] {
+  return transactions.flatMap(({ revision, reads, writes }, at) =>
+    reads.flatMap(({ key, modRevision }): RecipeViolation<TransactionRule>[] => {
+      // One that wrote has read what was before its own revision.
+      const until = writes.length > 0 ? revision - 1 : revision;
+      if (modRevision > until) {
+        const sentence = `a transaction read ${key} of revision ${modRevision}, and committed at ${revision}`;
+        return [{ rule: 'nothing of later', sentence, involved: [at] }];
+      }
+      const between = changes.get(key)?.find((each) => each.revision > modRevision && each.revision <= until);
+      if (between !== undefined) {
+        const sentence = `a transaction read ${key} of revision ${modRevision} and committed at ${revision}, but another changed ${key} at ${between.revision}`;
+        return [{ rule: 'serializable', sentence, involved: [at, between.at] }];
+      }
+      const owner = owners.get(modRevision);
+      if (owner === undefined || transactions[owner]?.writes.includes(key) === true) return [];
+      const sentence = `a transaction read ${key} of revision ${modRevision}, at which another wrote, but not ${key}`;
+      return [{ rule: 'own revision', sentence, involved: [at, owner] }];
+    }),
+  );
+}
+
+/** Everything that is moved about, added up by somebody who saw all of it at one revision. */
+export interface Balance {
+  readonly revision: number;
+  readonly amounts: readonly number[];
+}
+
+/** Transfers keep the sum, and no account is overdrawn. */
+export function checkBalances(
+  balances: readonly Balance[],
+  sum: number,
+): RecipeViolation<'the sum' | 'no overdraft'>[] {
+  return balances.flatMap(({ revision, amounts }, at) => {
+    const found: RecipeViolation<'the sum' | 'no overdraft'>[] = [];
+    const total = amounts.reduce((a, b) => a + b, 0);
+    if (total !== sum) {
+      const sentence = `at revision ${revision} the accounts hold ${total} instead of ${sum}`;
+      found.push({ rule: 'the sum', sentence, involved: [at] });
+    }
+    const lowest = [...amounts].sort(compareNumbers)[0] ?? 0;
+    if (lowest < 0) {
+      const sentence = `at revision ${revision} an account holds ${lowest}`;
+      found.push({ rule: 'no overdraft', sentence, involved: [at] });
+    }
+    return found;
+  });
+}

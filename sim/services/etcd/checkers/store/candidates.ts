@@ -1,0 +1,443 @@
+/** Which unanswered operations can have made which open revisions, as far as that can be told without a replay. */
+import type { Compare } from '../../../../../core/api/kv.ts';
+import { type ByteString, emptyByteString } from '../../../../../core/base/bytes.ts';
+import { requestText } from '../history/call_words.ts';
+import {
+  type EtcdRequest,
+  type EtcdResponse,
+  expectedMod,
+  isBlindPut,
+  isOneKey,
+  type Pair,
+} from '../history/etcd_history.ts';
+import { isPlainSwap, mayWrite, Plain, Role } from './columns.ts';
+import type { KeyFacts } from './key_facts.ts';
+import type { ObservedWrite } from './observed_writes.ts';
+import type { PackedHistory } from './packed_history.ts';
+import type { Slots } from './slots.ts';
+
+/** What an open operation may do to one key. */
+interface Effect {
+  readonly key: number;
+  /** Null: delete it. Undefined: put it with the value that it has. */
+  readonly value: ByteString | null | undefined;
+}
+
+export interface Candidate {
+  readonly operation: number;
+  readonly lowest: number;
+  readonly highest: number;
+  /** All that it may do. */
+  readonly effects: readonly Effect[];
+  /** It can only have made a revision by changing each of these. */
+  readonly certain: readonly number[];
+  /** The mod revision of its key with which alone it has an effect; -1 if there is no such. */
+  readonly expects: number;
+}
+
+/**
+ * Open operations that can stand in for each other: blind puts of one key, puts of it if it is absent, blind deletes of it. In lists of
+ * candidates a class is the complement of its number.
+ */
+export interface OpenClass {
+  readonly key: number;
+  readonly isPut: boolean;
+  /** Puts that are only made if the key is absent. */
+  readonly isCreate: boolean;
+  /** In order of the lowest slot they fit. */
+  readonly members: readonly number[];
+}
+
+const listedMax = 20_000_000;
+
+type ByEffect = Map<number, Map<Candidate['effects'][number]['value'], Candidate[]>>;
+
+export class Candidates {
+  /** Those of one key next to each other. */
+  readonly classes: readonly OpenClass[];
+  /** Per index of an open slot whose change was seen: the operations that explain what was seen; null for the others. */
+  readonly identified: readonly (number[] | null)[];
+  /** Operations outside of classes that are not needed elsewhere, in order of the lowest slot they fit. */
+  singles: readonly Candidate[] = [];
+  /** Per index of an open slot: those of them that may fit. */
+  readonly others: (readonly Candidate[])[] = [];
+  /** Per operation: 1 if it is needed in a slot for what was seen of it there. */
+  readonly assigned: Uint8Array;
+  /** Per key: the lowest slot at which some open operation can touch it. */
+  readonly touchedFrom: Float64Array;
+  /** Per key: the lowest slot at which some open operation can delete it. */
+  readonly deletedFrom: Float64Array;
+  /** Lowest slot per open operation. */
+  readonly lowest: Float64Array;
+  /** The lists grew too long to be of use. */
+  readonly tooMany: boolean;
+  readonly facts: KeyFacts;
+  /** Per open operation that is not plain: keys that it changes whenever it changes anything. */
+  private readonly certain = new Map<number, readonly number[]>();
+  /** Per open operation that is not plain: all that it may do. */
+  private readonly effects = new Map<number, readonly Effect[]>();
+  /** Per key: 1 if somebody compares its value, sorts by it, or shows it without its mod revision. */
+  private readonly hasComparedValue: Uint8Array;
+  /** Per operation: 1 if it is one of several that explain what was seen in a slot. */
+  private readonly wanted: Uint8Array;
+  private readonly plan: PackedHistory;
+  private readonly slots: Slots;
+
+  constructor(plan: PackedHistory, slots: Slots, facts: KeyFacts) {
+    this.plan = plan;
+    this.slots = slots;
+    this.facts = facts;
+    this.assigned = new Uint8Array(plan.count);
+    this.touchedFrom = new Float64Array(plan.table.size).fill(Infinity);
+    this.deletedFrom = this.touchedFrom.slice();
+    this.lowest = new Float64Array(plan.count).fill(Infinity);
+    const all = plan.open.map((operation) => this.candidate(operation));
+    this.identified = this.identify(all);
+    this.propagate();
+    this.wanted = new Uint8Array(plan.count);
+    for (const list of this.identified) for (const operation of list ?? []) this.wanted[operation] = 1;
+    this.hasComparedValue = comparedValues(plan);
+    this.classes = this.classify(all);
+    this.tooMany = !this.fillRest(all);
+  }
+
+  /** What is the only candidate of a slot is none of any other, which may leave those with only one. */
+  private propagate(): void {
+    const { identified } = this;
+    const within = new Map<number, number[]>();
+    const singles: number[] = [];
+    identified.forEach((list, index) => {
+      if (list?.length === 1) singles.push(index);
+      else for (const operation of list ?? []) addTo(within, operation, index);
+    });
+    for (let index = singles.pop(); index !== undefined; index = singles.pop()) {
+      const [operation] = identified[index] as number[];
+      if (operation === undefined) continue;
+      this.assigned[operation] = 1;
+      for (const other of within.get(operation) ?? []) {
+        const list = identified[other] as number[];
+        const at = list.indexOf(operation);
+        if (other === index || at < 0) continue;
+        list.splice(at, 1);
+        if (list.length === 1) singles.push(other);
+      }
+    }
+  }
+
+  /** The short way for a plain one. */
+  private plainCandidate(i: number): Candidate {
+    const { columns } = this.plan;
+    const key = columns.key[i] as number;
+    const isDelete = columns.plain[i] === Plain.delete;
+    const lowest = this.slots.lowestSlot(i);
+    this.lowest[i] = lowest;
+    if (lowest < (this.touchedFrom[key] as number)) this.touchedFrom[key] = lowest;
+    if (isDelete && lowest < (this.deletedFrom[key] as number)) this.deletedFrom[key] = lowest;
+    const certain = (this.singleKeys[key] ??= [key]);
+    const effects = [{ key, value: isDelete ? null : (columns.value[i] as ByteString) }];
+    const expects = columns.plain[i] === Plain.swap ? (columns.operand[i] as number) : -1;
+    const highest = expects > 0 ? this.facts.nextWrite(key, expects - this.slots.initial) : Infinity;
+    return { operation: i, lowest, highest, effects, certain, expects };
+  }
+
+  private candidate(i: number): Candidate {
+    const { plan, slots } = this;
+    if (plan.isPlain(i)) return this.plainCandidate(i);
+    const operation = plan.at(i);
+    const effects: Effect[] = [];
+    this.effectsOf(operation.input, effects);
+    this.effects.set(i, effects);
+    const isAnswered = plan.columns.role[i] === Role.revoke;
+    const own = (plan.columns.revision[i] as number) - slots.initial;
+    const lowest = isAnswered ? (slots.fits(i, own) ? own : Infinity) : slots.lowestSlot(i);
+    this.lowest[i] = lowest;
+    for (const { key, value } of effects) {
+      if (lowest < (this.touchedFrom[key] as number)) this.touchedFrom[key] = lowest;
+      if (value === null && lowest < (this.deletedFrom[key] as number)) this.deletedFrom[key] = lowest;
+    }
+    const highest = isAnswered ? own : this.highestSlot(operation.input);
+    const certain = this.certainKeys(operation.input);
+    this.certain.set(i, certain);
+    const { input } = operation;
+    const expects =
+      input.kind === 'txn' && isPlainSwap(input.txn) ? expectedMod(input.txn.compare[0] as Compare) : -1;
+    return { operation: i, lowest, highest, effects, certain, expects };
+  }
+
+  private effectsOf(input: EtcdRequest, effects: Effect[]): void {
+    const { table, leases } = this.plan;
+    if (input.kind === 'put') {
+      const { key, value = emptyByteString, ignore_value } = input.put;
+      effects.push({ key: table.find(key), value: ignore_value === true ? undefined : value });
+    } else if (input.kind === 'delete_range') {
+      const { key: from, range_end } = input.delete_range;
+      table.visit(from, range_end, (key) => effects.push({ key, value: null }));
+    } else if (input.kind === 'lease_revoke') {
+      const lease = leases.find(input.lease_revoke.ID);
+      for (const key of this.keysOfLease(lease)) effects.push({ key, value: null });
+    } else if (input.kind === 'txn') {
+      for (const each of input.txn.success) this.effectsOf(each, effects);
+      for (const each of input.txn.failure) this.effectsOf(each, effects);
+    }
+  }
+
+  private byLease: Set<number>[] | null = null;
+
+  /** Keys that some request attaches to the lease. */
+  private keysOfLease(lease: number): Iterable<number> {
+    const { table, leases } = this.plan;
+    if (this.byLease === null) {
+      const sets = leases.leases.map(() => new Set<number>());
+      const visit = (input: EtcdRequest): void => {
+        if (input.kind === 'txn') {
+          input.txn.success.forEach(visit);
+          input.txn.failure.forEach(visit);
+        } else if (input.kind === 'put') {
+          sets[leases.find(input.put.lease)]?.add(table.find(input.put.key));
+        }
+      };
+      for (const [, { input }] of this.plan.keptOperations()) visit(input);
+      this.byLease = sets;
+    }
+    return this.byLease[lease] ?? [];
+  }
+
+  private readonly singleKeys: (readonly number[])[] = [];
+
+  private singleKey(key: ByteString): readonly number[] {
+    const id = this.plan.table.find(key);
+    return (this.singleKeys[id] ??= [id]);
+  }
+
+  /** Keys that the request changes whenever it changes anything. */
+  private certainKeys(input: EtcdRequest): readonly number[] {
+    if (input.kind === 'put') return this.singleKey(input.put.key);
+    if (input.kind === 'delete_range') {
+      const { key, range_end } = input.delete_range;
+      return isOneKey(range_end) ? this.singleKey(key) : [];
+    }
+    if (input.kind !== 'txn') return [];
+    const { txn } = input;
+    const [success, failure] = [txn.success.some(mayWrite), txn.failure.some(mayWrite)];
+    if (success && failure && txn.compare.length > 0) return [];
+    const branch = success ? txn.success : txn.failure;
+    const keys = branch.filter(({ kind }) => kind === 'put').flatMap((put) => this.certainKeys(put));
+    const [first] = branch;
+    return keys.length === 0 && branch.length === 1 && first !== undefined ? this.certainKeys(first) : keys;
+  }
+
+  /** A compare with a mod revision holds until the next known write of its key. */
+  private highestSlot(input: EtcdRequest): number {
+    if (input.kind !== 'txn' || input.txn.failure.some(mayWrite)) return Infinity;
+    let highest = Infinity;
+    for (const compare of input.txn.compare) {
+      const mod = expectedMod(compare);
+      if (mod <= 0) continue;
+      const key = this.plan.table.find(compare.key);
+      highest = Math.min(highest, this.facts.nextWrite(key, mod - this.slots.initial));
+    }
+    return highest;
+  }
+
+  /** Keys that an open operation changes whenever it changes anything. */
+  certainOf(operation: number): readonly number[] {
+    const { plan } = this;
+    if (plan.isPlain(operation)) return this.singleKeys[plan.columns.key[operation] as number] ?? [];
+    return this.certain.get(operation) ?? [];
+  }
+
+  /** Whether an operation, or the complement of a class, may change a key. */
+  touches(entry: number, key: number): boolean {
+    if (entry < 0) return this.classes[~entry]?.key === key;
+    if (this.plan.isPlain(entry)) return this.plan.columns.key[entry] === key;
+    return this.effects.get(entry)?.some((effect) => effect.key === key) === true;
+  }
+
+  fits({ operation, lowest, highest, certain }: Candidate, slot: number): boolean {
+    if (lowest > slot || slot > highest || this.assigned[operation] === 1) return false;
+    for (let at = 0; at < certain.length; at++) {
+      if (!this.facts.mayChange(certain[at] as number, slot)) return false;
+    }
+    return true;
+  }
+
+  // --- slots whose change somebody saw
+
+  private identify(all: readonly Candidate[]): (number[] | null)[] {
+    const { facts, slots } = this;
+    const lists: (number[] | null)[] = slots.open.map(() => null);
+    if (facts.evidence.size === 0 && facts.persisted.size === 0) return lists;
+    const byKey = this.byEffect(all);
+    const byText = new Map<string, Candidate[]>();
+    if (facts.persisted.size > 0) {
+      for (const each of all) addTo(byText, requestText(this.plan.at(each.operation).input), each);
+    }
+    slots.open.forEach((slot, index) => {
+      const evidence = facts.evidence.get(slot) ?? [];
+      const text = facts.persisted.get(slot);
+      const first = evidence.find(({ value }) => value !== undefined);
+      if (text === undefined && first === undefined) return;
+      const possible = text !== undefined ? byText.get(text) : this.explainers(byKey, first as ObservedWrite);
+      const list: number[] = [];
+      // Explainers of the first are those of all if there are no others.
+      const isExplained = text === undefined && evidence.length === 1;
+      for (const candidate of possible ?? []) {
+        if (this.fits(candidate, slot) && (isExplained || explainsAll(candidate, evidence)))
+          list.push(candidate.operation);
+      }
+      lists[index] = list;
+      if (list.length === 1) this.assigned[list[0] as number] = 1;
+    });
+    return lists;
+  }
+
+  private explainers(byKey: ByEffect, { key, value }: ObservedWrite): readonly Candidate[] {
+    const values = byKey.get(key);
+    const sure = values?.get(value) ?? [];
+    const keeping = value === null ? undefined : values?.get(undefined);
+    return keeping === undefined ? sure : [...sure, ...keeping.filter((each) => !sure.includes(each))];
+  }
+
+  /** Candidates by what they may do to a key. */
+  private byEffect(all: readonly Candidate[]): ByEffect {
+    const byKey: ByEffect = new Map();
+    for (const candidate of all) {
+      for (const { key, value } of candidate.effects) {
+        let values = byKey.get(key);
+        if (values === undefined) byKey.set(key, (values = new Map()));
+        const others = values.get(value);
+        if (others === undefined) values.set(value, [candidate]);
+        else if (others[others.length - 1] !== candidate) others.push(candidate);
+      }
+    }
+    return byKey;
+  }
+
+  // --- the other slots
+
+  private classify(all: readonly Candidate[]): OpenClass[] {
+    const members = new Map<number, Candidate[]>();
+    for (const candidate of all) {
+      const number = this.classOf(candidate);
+      if (number < 0) continue;
+      const others = members.get(number);
+      if (others === undefined) members.set(number, [candidate]);
+      else others.push(candidate);
+    }
+    const classes = [...members].sort(([a], [b]) => a - b);
+    return classes.map(([number, candidates]) => ({
+      key: (number - (number % 3)) / 3,
+      isPut: number % 3 > 0,
+      isCreate: number % 3 === 2,
+      members: candidates
+        .sort((a, b) => a.lowest - b.lowest || a.operation - b.operation)
+        .map(({ operation }) => operation),
+    }));
+  }
+
+  /**
+   * Blind puts of a key differ in what they write, which matters only where somebody sees it: then they are assigned, or one of several
+   * is wanted, so that it matters which of them stands elsewhere.
+   */
+  private classOf({ operation, expects, certain }: Candidate): number {
+    if (this.assigned[operation] === 1) return -1;
+    const isWanted = this.wanted[operation] === 1;
+    const only = certain[0];
+    if (expects === 0 && only !== undefined)
+      return isWanted || this.hasComparedValue[only] === 1 ? -1 : 3 * only + 2;
+    const kind = this.blindKind(operation);
+    if (kind === Plain.no || only === undefined) return -1;
+    if (kind === Plain.delete) return 3 * only;
+    return isWanted || this.hasComparedValue[only] === 1 ? -1 : 3 * only + 1;
+  }
+
+  /** Whether an operation puts or deletes one key, whatever the store holds. */
+  private blindKind(operation: number): number {
+    const { plan } = this;
+    if (plan.isPlain(operation)) {
+      const plain = plan.columns.plain[operation] as number;
+      return plain === Plain.swap ? Plain.no : plain;
+    }
+    const { input } = plan.at(operation);
+    if (input.kind === 'delete_range')
+      return isOneKey(input.delete_range.range_end) ? Plain.delete : Plain.no;
+    return input.kind === 'put' && isBlindPut(input.put) ? Plain.put : Plain.no;
+  }
+
+  /** False if there is too much to list. */
+  private fillRest(all: readonly Candidate[]): boolean {
+    const { slots, identified, others } = this;
+    const inClass = new Uint8Array(this.plan.count);
+    for (const { members } of this.classes) for (const member of members) inClass[member] = 1;
+    const single = all.filter(
+      ({ operation, lowest, highest }) =>
+        inClass[operation] === 0 && this.assigned[operation] === 0 && lowest <= highest,
+    );
+    single.sort((a, b) => a.lowest - b.lowest || a.operation - b.operation);
+    this.singles = single;
+    let active: Candidate[] = [];
+    let next = 0;
+    let listed = 0;
+    slots.open.forEach((slot, index) => {
+      for (; next < single.length && (single[next] as Candidate).lowest <= slot; next++)
+        active.push(single[next] as Candidate);
+      if (active.some(({ highest }) => highest < slot))
+        active = active.filter(({ highest }) => highest >= slot);
+      const list = identified[index] !== null || listed > listedMax ? [] : active.slice();
+      others.push(list);
+      listed += list.length;
+    });
+    return listed <= listedMax;
+  }
+}
+
+export function addTo<Name, Item>(lists: Map<Name, Item[]>, name: Name, item: Item): void {
+  const list = lists.get(name);
+  if (list === undefined) lists.set(name, [item]);
+  else list.push(item);
+}
+
+export function explainsAll({ effects }: Candidate, evidence: readonly ObservedWrite[]): boolean {
+  return evidence.every(({ key, value }) =>
+    effects.some(
+      (effect) =>
+        effect.key === key &&
+        (value === undefined
+          ? effect.value !== null
+          : effect.value === value || (effect.value === undefined && value !== null)),
+    ),
+  );
+}
+
+/** Per key: 1 if somebody compares its value, sorts by it, or shows it without its mod revision. */
+function comparedValues(plan: PackedHistory): Uint8Array {
+  const { table } = plan;
+  const compared = new Uint8Array(table.size);
+  const mark = (key: ByteString, rangeEnd?: ByteString): void =>
+    table.visit(key, rangeEnd, (id) => (compared[id] = 1));
+  const visit = (input: EtcdRequest): void => {
+    // What a put keeps was written by another, whom its answer does not name.
+    if (input.kind === 'put' && input.put.ignore_value === true) mark(input.put.key);
+    if (input.kind === 'range' && input.range.sort_target === 'VALUE')
+      mark(input.range.key, input.range.range_end);
+    if (input.kind !== 'txn') return;
+    for (const { target, key, range_end } of input.txn.compare) if (target === 'VALUE') mark(key, range_end);
+    input.txn.success.forEach(visit);
+    input.txn.failure.forEach(visit);
+  };
+  const show = (output: EtcdResponse): void => {
+    for (const pair of pairsOf(output)) if (pair.mod_revision === undefined) mark(pair.key);
+    if (output.kind === 'txn') output.txn.responses.forEach(show);
+  };
+  for (const [, { input, outcome }] of plan.keptOperations()) {
+    visit(input);
+    if (outcome.status === 'ok') show(outcome.output);
+  }
+  return compared;
+}
+
+function pairsOf(output: EtcdResponse): readonly Pair[] {
+  if (output.kind === 'range') return output.range.kvs;
+  if (output.kind === 'delete_range') return output.delete_range.prev_kvs ?? [];
+  return output.kind === 'put' && output.put.prev_kv ? [output.put.prev_kv] : [];
+}

@@ -1,0 +1,352 @@
+/**
+ * Why a history is not the store's: one sentence, and the smallest set of operations that contradict each other whatever all others were told.
+ */
+import type { ByteString } from '../../../../../core/base/bytes.ts';
+import { type EtcdOperation, type EtcdRequest, inRange } from '../history/etcd_history.ts';
+import { plural, type TimeText } from '../../../../checkers/linearizability/report.ts';
+import type { CandidateOrder } from './candidate_order.ts';
+import { hasWritten, Role } from './columns.ts';
+import type { RealTimeClash } from './errors_and_compactions.ts';
+import { PackedHistory } from './packed_history.ts';
+import type { StoreSearchResult } from './search.ts';
+import { type PairClash, returnedBefore, type Slots } from './slots.ts';
+import { StoreWords } from './words.ts';
+
+/** Why a history is not the store's: sentences for people, ids for the page. */
+export interface StoreViolation {
+  readonly sentence: string;
+  readonly lines: readonly string[];
+  readonly atNs: number;
+  /** The operation that can't be placed; null if it is a revision that nobody can have made. */
+  readonly culprit: number | null;
+  /** The revision in question, null if there is none. */
+  readonly revision: number | null;
+  /** These contradict each other whatever the others told; the culprit comes last. */
+  readonly contradiction: readonly number[];
+  /** False if the budget for explaining ran out, so that a smaller contradiction may exist. */
+  readonly smallest: boolean;
+  /** Not held to anything, but they could have made the revision if real time or the state allowed. */
+  readonly possible: readonly number[];
+  /** Real time within the contradiction: the first had returned before the second was called. */
+  readonly edges: readonly { readonly before: number; readonly after: number }[];
+}
+
+/** What was found to be wrong: operations by their positions. */
+export interface Finding {
+  readonly sentence: string;
+  /** -1: a watcher, or nobody. */
+  readonly culprit: number;
+  /** Those whose times or answers contradict the culprit's. */
+  readonly others: readonly number[];
+  /** Those whose effects it contradicts. */
+  readonly writers: readonly number[];
+  readonly revision: number | null;
+  readonly possible: readonly number[];
+}
+
+const possibleMax = 6;
+
+export class StoreExplainer {
+  private readonly plan: PackedHistory;
+  private readonly initial: number;
+  private readonly words: StoreWords;
+
+  constructor(plan: PackedHistory, initial: number, time: TimeText) {
+    this.plan = plan;
+    this.initial = initial;
+    this.words = new StoreWords(time);
+  }
+
+  private operation(i: number): EtcdOperation {
+    return this.plan.at(i);
+  }
+
+  /** The finding with the contradiction that was found in it. */
+  violation(
+    { sentence, culprit, writers, revision, possible }: Finding,
+    { held: found, smallest }: Contradiction,
+  ): StoreViolation {
+    const effects = writers.filter((i, at) => !found.includes(i) && writers.indexOf(i) === at);
+    const held = [...effects, ...found].map((i) => this.operation(i));
+    const last = held.at(-1);
+    const size = `${smallest ? 'The smallest contradiction has' : 'A contradiction has'} ${plural(held.length, 'operation')}:`;
+    return {
+      sentence,
+      lines: [
+        ...(held.length > 1 ? [size] : []),
+        ...held.map((each) => `  ${this.words.line(each)}`),
+        ...(possible.length > 0
+          ? ['These could have, but for the state that they or others find then:']
+          : []),
+        ...possible.slice(0, possibleMax).map((i) => `  ${this.words.line(this.operation(i))}`),
+        ...(possible.length > possibleMax ? [`  and ${plural(possible.length - possibleMax, 'other')}`] : []),
+      ],
+      atNs: last === undefined ? 0 : (last.returnNs ?? last.callNs),
+      culprit: culprit >= 0 ? this.operation(culprit).id : null,
+      revision,
+      contradiction: held.map(({ id }) => id),
+      smallest,
+      possible: possible.map((i) => this.operation(i).id),
+      edges: held.flatMap((before) =>
+        held
+          .filter((after) => returnedBefore(before, after))
+          .map((after) => ({ before: before.id, after: after.id })),
+      ),
+    };
+  }
+
+  private finding(
+    sentence: string,
+    culprit: number,
+    others: readonly number[],
+    revision: number | null,
+    possible: readonly number[] = [],
+  ): Finding {
+    return { sentence, culprit, others, writers: [], revision, possible };
+  }
+
+  /** More revisions were seen than operations can have made. */
+  tooFew(missing: number): Finding {
+    const { lastRevision, lastSeenBy } = this.plan;
+    const who = lastSeenBy < 0 ? 'A watcher' : this.words.name(this.operation(lastSeenBy));
+    const made = plural(this.plan.writes + this.plan.open.length, 'operation');
+    const late = this.beganLate() ? '. A history has to begin with an empty store' : '';
+    return this.finding(
+      `${who} saw revision ${lastRevision}, but no more than ${made} can have changed the store since revision ${this.initial}: ${plural(missing, 'revision')} nobody can have made${late}`,
+      lastSeenBy,
+      [],
+      lastRevision,
+    );
+  }
+
+  /** Whether the store was in use before the history began: unanswered writes can't have made the lowest revision that was told. */
+  private beganLate(): boolean {
+    const { columns, open } = this.plan;
+    let lowest = Infinity;
+    for (let i = 0; i < columns.count; i++) {
+      const revision = columns.revision[i] as number;
+      if (revision > 0 && revision < lowest) lowest = revision;
+    }
+    return lowest - 1 > this.initial + open.length;
+  }
+
+  pair({ kind, first, second }: PairClash): Finding {
+    const { words, plan } = this;
+    const [a, b] = [this.operation(first), this.operation(second)];
+    const [x, y] = [plan.columns.revision[first] as number, plan.columns.revision[second] as number];
+    if (kind === 'same revision') {
+      const sentence = `${words.name(a)} and ${words.name(b)} both got revision ${x}`;
+      // The other's effect at that revision is enough, whatever it was answered.
+      return { ...this.finding(sentence, second, [first], x), writers: [first] };
+    }
+    if (kind === 'initial revision') {
+      const verb = plan.columns.role[first] === Role.write ? 'got' : 'saw';
+      const sentence = `${words.name(a)} ${verb} revision ${x}, but the store began empty at revision ${this.initial}`;
+      return this.finding(sentence, first, [], x);
+    }
+    const sentence = `${words.name(b)} was answered at revision ${y} although it began at ${words.time(b.callNs)}, after ${words.name(a)} had returned revision ${x} at ${words.returned(a)}`;
+    return this.finding(sentence, second, [first], y);
+  }
+
+  readAhead(i: number): Finding {
+    const revision = this.plan.columns.revision[i] as number;
+    const sentence = `${this.words.name(this.operation(i))} was answered although the store was at revision ${revision}`;
+    return this.finding(sentence, i, [], revision);
+  }
+
+  outOfTime({ operation, others, text }: RealTimeClash): Finding {
+    return this.finding(
+      `${this.words.name(this.operation(operation))}: but ${text}`,
+      operation,
+      others,
+      null,
+    );
+  }
+
+  clash(slots: Slots, order: CandidateOrder | null, { clash, tried }: StoreSearchResult): Finding {
+    if (clash === null || clash.operation < 0) return this.unmade(slots, order, clash?.slot ?? 0, tried);
+    const culprit = this.operation(clash.operation);
+    const writers = clash.key === null ? [] : this.writersOf(clash.key, slots, clash.slot, culprit);
+    const sentence = `${this.words.name(culprit)}: but ${clash.text}`;
+    return {
+      ...this.finding(sentence, clash.operation, [], clash.slot + slots.initial),
+      writers: writers.filter((i) => i !== clash.operation),
+    };
+  }
+
+  /** The last known write of the key at the slot, and the one that the answer names. */
+  private writersOf(key: ByteString, slots: Slots, slot: number, culprit: EtcdOperation): number[] {
+    const found: number[] = [];
+    for (let s = slot; s > 0; s--) {
+      const owner = slots.owner[s] as number;
+      if (owner < 0 || this.operation(owner) === culprit || !changes(this.operation(owner).input, key))
+        continue;
+      found.push(owner);
+      break;
+    }
+    const { outcome } = culprit;
+    const output = outcome.status === 'ok' ? outcome.output : null;
+    const pair = output?.kind === 'range' ? output.range.kvs.find((each) => each.key === key) : undefined;
+    const named = slots.owner[(pair?.mod_revision ?? this.initial) - slots.initial] ?? -1;
+    if (named >= 0) found.push(named);
+    return found;
+  }
+
+  /** Nobody can have made a revision. */
+  private unmade(slots: Slots, order: CandidateOrder | null, slot: number, list: readonly number[]): Finding {
+    const { words, plan } = this;
+    const revision = slot + slots.initial;
+    const bucket = Array.from(
+      slots.bucket.subarray(slots.bucketStart[slot] as number, slots.bucketStart[slot + 1] as number),
+    );
+    const behind = bucket.find((i) => plan.columns.role[i] !== Role.revoke) ?? this.firstBehind(slots, slot);
+    const tried = list.flatMap((entry) =>
+      entry >= 0 ? [entry] : (order?.candidates.classes[~entry]?.members.slice(0, 1) ?? []),
+    );
+    const seer = behind < 0 ? 'a watcher' : words.name(this.operation(behind));
+    const why =
+      tried.length === 0
+        ? 'no operation without an answer fits there'
+        : 'none of those without an answer fits there';
+    return this.finding(
+      `Nobody can have made revision ${revision}, which ${seer} had behind it: no answer names it, and ${why}`,
+      behind,
+      [],
+      revision,
+      tried,
+    );
+  }
+
+  private firstBehind(slots: Slots, slot: number): number {
+    for (let s = slot + 1; s <= slots.count; s++) {
+      if ((slots.owner[s] as number) >= 0) return slots.owner[s] as number;
+      const at = slots.bucketStart[s] as number;
+      if (at < (slots.bucketStart[s + 1] as number)) return slots.bucket[at] as number;
+    }
+    return this.plan.lastSeenBy;
+  }
+}
+
+function changes(input: EtcdRequest, key: ByteString): boolean {
+  if (input.kind === 'put') return input.put.key === key;
+  if (input.kind === 'delete_range')
+    return inRange(key, input.delete_range.key, input.delete_range.range_end);
+  if (input.kind !== 'txn') return false;
+  return [...input.txn.success, ...input.txn.failure].some((each) => changes(each, key));
+}
+
+interface Contradiction {
+  /** Held to their answers and times: they contradict each other whatever the others told. Positions, the culprit last. */
+  readonly held: readonly number[];
+  /** False if the budget ran out, so that it may be possible with fewer. */
+  readonly smallest: boolean;
+}
+
+/** Whether a part of a history has an order; it may also be that nobody could tell. */
+type Judge = (part: PackedHistory) => 'linearizable' | 'violation' | 'unknown';
+
+/** Longer histories are not taken apart: one look at them takes longer than people wait. */
+const operationsMax = 200_000;
+
+/**
+ * The smallest part of a history that is a violation, by removing operations while it stays one. A write that is removed leaves
+ * behind what it did at its revision, or else those who saw it would become liars, but says nothing else, and may have been done at
+ * any time. What was not answered stays as it is.
+ */
+export class SubHistory {
+  private readonly plan: PackedHistory;
+  private readonly judge: Judge;
+  private readonly culprit: number;
+  private readonly scope: number[] = [];
+  /** Operations that may still be looked at. */
+  private left: number;
+  private decided = true;
+
+  constructor(plan: PackedHistory, judge: Judge, culprit: number) {
+    this.plan = plan;
+    this.judge = judge;
+    this.culprit = culprit;
+    this.left = plan.count > operationsMax ? 0 : 400_000 + 2 * plan.count;
+    const last = culprit < 0 ? null : plan.at(culprit);
+    for (let i = 0; i < plan.count && this.left > 0; i++) {
+      const operation = plan.at(i);
+      // Those of leases that ran out come with their grants. What began behind the culprit has nothing to do with it.
+      if (operation.id >= 0 && (last === null || !returnedBefore(last, operation))) this.scope.push(i);
+    }
+  }
+
+  /** Begins with those that were found to be wrong. */
+  find(suspects: readonly number[]): Contradiction {
+    const others = suspects.filter((i, at) => i !== this.culprit && suspects.indexOf(i) === at);
+    if (this.contradicts([])) return { held: this.withCulprit([]), smallest: this.decided };
+    if (this.contradicts(others)) return this.shrink(others);
+    const answered = this.scope.filter((i) => i !== this.culprit && this.plan.at(i).outcome.status === 'ok');
+    // Reads go first, so that what stays speaks of writes where it can.
+    const isWrite = (i: number): boolean => hasEffect(this.plan.at(i));
+    const all = [...answered.filter((i) => !isWrite(i)), ...answered.filter(isWrite)];
+    if (this.contradicts(all)) return this.shrink(all);
+    return { held: this.withCulprit(others), smallest: false };
+  }
+
+  /** Halves first, then ever smaller pieces, then one by one. */
+  private shrink(from: readonly number[]): Contradiction {
+    let held = [...from];
+    for (let piece = Math.max(1, held.length >> 1); held.length > 0 && this.left > 0;) {
+      let dropped = false;
+      for (let at = 0; at < held.length && this.left > 0;) {
+        const rest = [...held.slice(0, at), ...held.slice(at + piece)];
+        if (this.contradicts(rest)) {
+          held = rest;
+          dropped = true;
+        } else {
+          at += piece;
+        }
+      }
+      if (piece > 1) piece = Math.min(piece >> 1, Math.max(1, held.length >> 1));
+      else if (!dropped) break;
+    }
+    return { held: this.withCulprit(held), smallest: this.decided && this.left > 0 };
+  }
+
+  private withCulprit(others: readonly number[]): number[] {
+    const held = [...others].sort((a, b) => this.plan.at(a).id - this.plan.at(b).id);
+    return this.culprit < 0 ? held : [...held, this.culprit];
+  }
+
+  private contradicts(others: readonly number[]): boolean {
+    if (this.left <= 0) return false;
+    const held = new Set(others).add(this.culprit);
+    const part = new PackedHistory(this.scope.length + 1, this.plan.renewalsHold);
+    for (const i of this.scope) {
+      const operation = this.plan.at(i);
+      if (held.has(i) || operation.outcome.status === 'unknown') part.add(operation);
+      else if (hasEffect(operation)) addRemoved(part, operation);
+    }
+    this.left -= part.count + 1;
+    const verdict = this.judge(part);
+    this.decided &&= verdict !== 'unknown';
+    return verdict === 'violation';
+  }
+}
+
+/** What a removed operation leaves behind. */
+function addRemoved(part: PackedHistory, operation: EtcdOperation): void {
+  const timeless = { ...operation, callNs: -Infinity, returnNs: null, returnSequence: null };
+  const { input, outcome } = timeless;
+  if (outcome.status !== 'ok') return;
+  if (input.kind === 'compact') part.add({ ...timeless, outcome: { status: 'unknown' } });
+  else if (input.kind === 'lease_grant' || input.kind === 'lease_revoke') part.add(timeless);
+  else part.addEffect(timeless, outcome.output);
+}
+
+/** Whether an answered operation may have mattered to others. */
+function hasEffect({ input, outcome }: EtcdOperation): boolean {
+  if (outcome.status !== 'ok' || outcome.output.kind === 'error') return false;
+  const { kind } = input;
+  return (
+    kind === 'lease_grant' ||
+    kind === 'lease_revoke' ||
+    kind === 'compact' ||
+    hasWritten(input, outcome.output)
+  );
+}

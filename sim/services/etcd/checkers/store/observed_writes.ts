@@ -1,0 +1,525 @@
+/**
+ * What reads, watchers and disks tell of revisions that no answer names: which key was changed there, and to what. And what is missing: a key
+ * that was absent and is there later was put in between, though nobody says by whom.
+ */
+import type { DeleteRangeRequest, RangeRequest, RequestOp } from '../../../../../core/api/kv.ts';
+import { type ByteString, emptyByteString } from '../../../../../core/base/bytes.ts';
+import { requestText } from '../history/call_words.ts';
+import {
+  type DeleteRangeAnswer,
+  type EtcdHistory,
+  type EtcdRequest,
+  type EtcdResponse,
+  expectedMod,
+  pairBefore,
+  isFiltered,
+  isOneKey,
+  keepsSomething,
+  type Pair,
+  type RangeAnswer,
+} from '../history/etcd_history.ts';
+import { Plain, Role } from './columns.ts';
+import type { PackedHistory, PastRead } from './packed_history.ts';
+import { Lists, lowerBound } from './slot_lists.ts';
+import type { Slots } from './slots.ts';
+
+/** What somebody saw of the change that made an open slot. */
+export interface ObservedWrite {
+  readonly key: number;
+  /** Null: the key was deleted. Undefined: it was put, but the value was not seen. */
+  readonly value: ByteString | null | undefined;
+  /** The operation that saw it; -1 for a watcher. */
+  readonly seenBy: number;
+}
+
+/**
+ * What answers, watchers and disks tell about slots and keys, collected only when there are open slots to fill. Lists per key
+ * leave out what no open slot lies before.
+ */
+export class ObservedWrites {
+  /** Per open slot. */
+  readonly evidence = new Map<number, ObservedWrite[]>();
+  /** Per open slot: the request that the members' disks hold for it, as text. */
+  readonly persisted = new Map<number, string>();
+  /** Slots whose known writes changed a key. */
+  readonly writes = new Lists();
+  /** Slots at which it was seen absent. */
+  readonly absent = new Lists();
+  /** Slots at which it existed, of which nothing else was seen. */
+  readonly present = new Lists();
+  /** Slots at which somebody saw that its mod revision was not the second number. */
+  readonly differs = new Lists();
+  /** Per slot: the key that somebody saw put there, -1 for none, ... */
+  readonly seenKey: Int32Array;
+  /** ... until which slot nothing changed it again, ... */
+  readonly seenUntil: Int32Array;
+  /** ... and the create revision and version that were told of it, 0 for none. */
+  readonly seenCreate: Int32Array;
+  readonly seenVersion: Int32Array;
+  /** The same of further keys put there. */
+  readonly seenMore = new Map<number, Map<number, number>>();
+  readonly moreVersions = new Map<number, Map<number, readonly [number, number]>>();
+  /** Keys that a known write changed, where it is not plain. */
+  readonly changedKeys = new Map<number, number[]>();
+  readonly missing: MissingChanges;
+  // Per key: the last slot of its lists, -1 for none.
+  private readonly lastWrite: Int32Array;
+  private readonly lastAbsent: Int32Array;
+  private readonly lastPresent: Int32Array;
+  private readonly plan: PackedHistory;
+  private readonly slots: Slots;
+
+  constructor(
+    plan: PackedHistory,
+    slots: Slots,
+    { watches, persisted }: Pick<EtcdHistory, 'watches' | 'persisted'>,
+    past: readonly PastRead[],
+  ) {
+    this.plan = plan;
+    this.slots = slots;
+    const keys = plan.table.size;
+    const none = (): Int32Array => new Int32Array(keys).fill(-1);
+    [this.lastWrite, this.lastAbsent, this.lastPresent] = [none(), none(), none()];
+    this.seenKey = new Int32Array(slots.count + 1).fill(-1);
+    this.seenUntil = new Int32Array(slots.count + 1);
+    this.seenCreate = new Int32Array(slots.count + 1);
+    this.seenVersion = new Int32Array(slots.count + 1);
+    this.missing = new MissingChanges(slots, plan.table.size);
+    this.collect();
+    for (const { by, revision, request, response } of past)
+      this.answeredRange(by, request, response, revision - slots.initial, -1, -1);
+    for (const { responses } of watches) {
+      for (const { response } of responses) {
+        for (const { type, kv } of response.events ?? []) {
+          this.add(kv.mod_revision - slots.initial, {
+            key: plan.table.find(kv.key),
+            value: type === 'PUT' ? kv.value : null,
+            seenBy: -1,
+          });
+        }
+      }
+    }
+    for (const { request, revision } of persisted ?? []) {
+      if (revision === undefined || !slots.isOpen(revision - slots.initial)) continue;
+      this.persisted.set(revision - slots.initial, requestText(request));
+    }
+    this.deduce();
+    for (const lists of [this.writes, this.absent, this.present, this.differs]) lists.finish(keys);
+    // Reads of the past come out of order, and what was created tells of the slot before that.
+    for (const lists of [this.writes, this.absent, this.present]) lists.putInOrder();
+    this.missing.finish(plan, this.writes, this.absent);
+  }
+
+  /** A value that only one open operation can have written, and only if it found a mod revision, tells that it found it. */
+  private deduce(): void {
+    const { plan, slots } = this;
+    if (this.evidence.size === 0) return;
+    const { plain, key: keyOf, value: valueOf, operand } = plan.columns;
+    if (!plan.open.some((i) => plain[i] === Plain.swap)) return;
+    /** Per key: values of swaps, and the one who can have written it; -1 if more than one. */
+    const writers = plan.table.keys.map(() => new Map<ByteString, number>());
+    /** A value that was kept was not written there. */
+    const kept = new Set<number>();
+    const note = (i: number, key: number, value: ByteString): void => {
+      const ofKey = writers[key] as Map<ByteString, number>;
+      if (plain[i] === Plain.swap) ofKey.set(value, ofKey.has(value) ? -1 : i);
+      else if (ofKey.has(value)) ofKey.set(value, -1);
+    };
+    const visit = (i: number, input: EtcdRequest): void => {
+      if (input.kind === 'put') {
+        const key = plan.table.find(input.put.key);
+        if (input.put.ignore_value === true) kept.add(key);
+        else note(i, key, input.put.value ?? emptyByteString);
+      } else if (input.kind === 'txn') {
+        for (const each of input.txn.success) visit(i, each);
+        for (const each of input.txn.failure) visit(i, each);
+      }
+    };
+    for (const i of plan.open) {
+      if (plain[i] === Plain.swap) note(i, keyOf[i] as number, valueOf[i] as ByteString);
+    }
+    for (const i of plan.open) {
+      if (plain[i] === Plain.no) visit(i, plan.at(i).input);
+      else if (plain[i] === Plain.put) note(i, keyOf[i] as number, valueOf[i] as ByteString);
+    }
+    for (const [slot, evidence] of this.evidence) {
+      for (const { key, value } of evidence) {
+        if (key < 0 || typeof value !== 'string' || kept.has(key)) continue;
+        const i = writers[key]?.get(value) ?? -1;
+        if (i < 0 || plain[i] !== Plain.swap) continue;
+        this.expected(i, key, (operand[i] as number) - slots.initial, slot - 1);
+      }
+    }
+  }
+
+  private collect(): void {
+    const { slots, seenKey, seenUntil, seenCreate, seenVersion } = this;
+    const { owner, bucket, bucketStart, initial, count } = slots;
+    const { plain, key, mod, create, version } = this.plan.columns;
+    for (let s = 0; s <= count; s++) {
+      const write = owner[s] as number;
+      if (write >= 0) this.visit(write, s, true);
+      const end = bucketStart[s + 1] as number;
+      for (let b = bucketStart[s] as number; b < end; b++) {
+        const i = bucket[b] as number;
+        const slot = (mod[i] as number) - initial;
+        // Most reads tell what others told before. What one tells of an open slot may be another value.
+        const isKnown =
+          plain[i] === Plain.get &&
+          slot > 0 &&
+          seenKey[slot] === key[i] &&
+          seenVersion[slot] === version[i] &&
+          version[i] !== 0 &&
+          seenCreate[slot] === create[i] &&
+          owner[slot] !== -1;
+        if (!isKnown) this.visit(i, s, false);
+        else if (s > (seenUntil[slot] as number)) seenUntil[slot] = s;
+      }
+    }
+  }
+
+  private visit(i: number, at: number, isWrite: boolean): void {
+    const { plan } = this;
+    if (plan.isPlain(i)) return this.plain(i, at);
+    const { input, outcome } = plan.at(i);
+    if (outcome.status !== 'ok') return;
+    const known = plan.columns.key[i] as number;
+    this.answer(i, input, outcome.output, isWrite ? at - 1 : at, known, isWrite ? at : -1);
+  }
+
+  private plain(i: number, at: number): void {
+    const { columns } = this.plan;
+    const key = columns.key[i] as number;
+    const { initial } = this.slots;
+    const mod = columns.mod[i] as number;
+    switch (columns.plain[i]) {
+      case Plain.put:
+        this.missing.put(key, at);
+        return this.wrote(key, at);
+      case Plain.delete:
+        if (columns.detail[i] === 0) {
+          this.missing.sawAbsent(key, at);
+          return this.sawAbsent(key, at);
+        }
+        this.missing.sawPresent(key, at - 1, 0);
+        this.missing.deleted(key, at);
+        this.sawPresent(key, at - 1);
+        return this.wrote(key, at);
+      case Plain.swap:
+        if (columns.role[i] === Role.write) {
+          this.expected(i, key, (columns.operand[i] as number) - initial, at - 1);
+          if (columns.operand[i] === 0) this.missing.sawAbsent(key, at - 1);
+          this.missing.put(key, at);
+          return this.wrote(key, at);
+        }
+        this.missing.sawOther(key, at, (columns.operand[i] as number) - initial);
+        this.differs.add(key, at, columns.operand[i] as number);
+        if (columns.detail[i] === 0) return;
+        break;
+      default:
+    }
+    if (mod === 0) {
+      this.missing.sawAbsent(key, at);
+      return this.sawAbsent(key, at);
+    }
+    const slot = mod - initial;
+    this.missing.sawPresent(key, at, slot);
+    this.saw(i, key, columns.value[i], slot, columns.create[i] as number, columns.version[i] as number, at);
+  }
+
+  /** A compare found the mod revision of a slot; the complement of the initial revision stands for absent. */
+  private expected(i: number, key: number, slot: number, at: number): void {
+    if (slot === -this.slots.initial) return this.sawAbsent(key, at);
+    this.calmTo(key, slot, at);
+    if (this.slots.owner[slot] === -1) this.add(slot, { key, value: undefined, seenBy: i });
+  }
+
+  /** `at`: the slot whose state it saw. `made`: the slot that it made itself, -1 for none. */
+  private answer(
+    i: number,
+    input: EtcdRequest,
+    output: EtcdResponse,
+    at: number,
+    known: number,
+    made: number,
+  ): void {
+    const { table } = this.plan;
+    if (input.kind === 'range' && output.kind === 'range') {
+      this.answeredRange(i, input.range, output.range, at, known, made);
+    } else if (input.kind === 'put' && made >= 0) {
+      const key = known >= 0 ? known : table.find(input.put.key);
+      this.wrote(key, made);
+      if (keepsSomething(input.put)) this.sawPresent(key, made - 1);
+      const found = output.kind === 'put' ? pairBefore(output.put, input.put.prev_kv) : undefined;
+      if (found === null) this.sawAbsent(key, made - 1);
+      else if (found !== undefined) this.sawPair(i, found, at, made, key, false);
+    } else if (input.kind === 'delete_range' && output.kind === 'delete_range') {
+      this.answeredDelete(i, input.delete_range, output.delete_range, at, made);
+    } else if (input.kind === 'txn' && output.kind === 'txn') {
+      const { succeeded, responses } = output.txn;
+      for (const compare of succeeded ? input.txn.compare : []) {
+        const mod = expectedMod(compare);
+        if (mod > 0) this.expected(i, table.find(compare.key), mod - this.slots.initial, at);
+      }
+      const operations = succeeded ? input.txn.success : input.txn.failure;
+      for (let n = 0; n < operations.length; n++) {
+        const response = responses[n];
+        if (response !== undefined) this.answer(i, operations[n] as RequestOp, response, at, -1, made);
+      }
+    }
+  }
+
+  private answeredDelete(
+    i: number,
+    { key: from, range_end }: DeleteRangeRequest,
+    { deleted, prev_kvs = [] }: DeleteRangeAnswer,
+    at: number,
+    made: number,
+  ): void {
+    const { table } = this.plan;
+    for (const pair of prev_kvs) this.sawPair(i, pair, at, made, -1, false);
+    if (made >= 0 && deleted > 0) {
+      table.visit(from, range_end, (key) => this.wrote(key, made));
+      if (isOneKey(range_end)) this.sawPresent(table.find(from), made - 1);
+    }
+    if (made < 0 && isOneKey(range_end)) this.sawAbsent(table.find(from), at);
+  }
+
+  private answeredRange(
+    i: number,
+    input: RangeRequest,
+    output: RangeAnswer,
+    at: number,
+    known: number,
+    made: number,
+  ): void {
+    // Reads of certain revisions are collected on their own.
+    if (i >= 0 && this.isPast(input, at)) return;
+    for (const pair of output.kvs) this.sawPair(i, pair, at, made, known, input.keys_only === true);
+    const isOne = isOneKey(input.range_end);
+    // In a txn that writes it may have gone by the txn's own hand.
+    const isAbsent =
+      output.kvs.length === 0 &&
+      (output.count === 0 || (output.count === undefined && input.count_only !== true && !isFiltered(input)));
+    if (isOne && isAbsent && made < 0)
+      this.sawAbsent(known >= 0 ? known : this.plan.table.find(input.key), at);
+  }
+
+  private isPast({ revision = 0 }: RangeRequest, at: number): boolean {
+    return revision > 0 && revision - this.slots.initial !== at;
+  }
+
+  private sawPair(i: number, pair: Pair, at: number, made: number, known: number, keysOnly: boolean): void {
+    const { key, value, mod_revision, create_revision = 0, version = 0 } = pair;
+    if (mod_revision === undefined || mod_revision - this.slots.initial === made) return;
+    const id = known >= 0 ? known : this.plan.table.find(key);
+    const shown = keysOnly ? undefined : value;
+    this.saw(i, id, shown, mod_revision - this.slots.initial, create_revision, version, at);
+  }
+
+  /** Somebody saw at slot `at` that another put the key. `create` and `version` are 0 where that was not told. */
+  private saw(
+    i: number,
+    key: number,
+    value: ByteString | undefined,
+    slot: number,
+    create: number,
+    version: number,
+    at: number,
+  ): void {
+    if (slot <= 0 || slot > this.slots.count) return;
+    if (key >= 0) {
+      this.calmTo(key, slot, at);
+      if (create !== 0 && version !== 0) this.sawVersion(i, key, slot, create, version);
+    }
+    if (this.slots.owner[slot] === -1) this.add(slot, { key, value, seenBy: i });
+  }
+
+  private add(slot: number, evidence: ObservedWrite): void {
+    if (!this.slots.isOpen(slot)) return;
+    const known = this.evidence.get(slot);
+    if (known === undefined) this.evidence.set(slot, [evidence]);
+    else if (
+      !known.some(
+        ({ key, value }) =>
+          key === evidence.key && (value === evidence.value || evidence.value === undefined),
+      )
+    )
+      known.push(evidence);
+  }
+
+  private calmTo(key: number, slot: number, until: number): void {
+    if (key < 0 || slot < 0 || slot > this.slots.count || until < slot) return;
+    const { seenKey, seenUntil } = this;
+    if (seenKey[slot] === -1) seenKey[slot] = key;
+    if (seenKey[slot] === key) {
+      if (until > (seenUntil[slot] as number)) seenUntil[slot] = until;
+      return;
+    }
+    const others = this.seenMore.get(slot) ?? new Map<number, number>();
+    others.set(key, Math.max(until, others.get(key) ?? 0));
+    this.seenMore.set(slot, others);
+  }
+
+  private sawVersion(i: number, key: number, slot: number, create: number, version: number): void {
+    const created = create - this.slots.initial;
+    if (created !== slot && this.slots.owner[created] === -1) {
+      this.add(created, { key, value: undefined, seenBy: i });
+    }
+    if (created > 0) {
+      this.sawAbsent(key, created - 1);
+      this.missing.created(key, created);
+    }
+    if (this.seenKey[slot] === key) {
+      this.seenCreate[slot] = create;
+      this.seenVersion[slot] = version;
+      return;
+    }
+    const others = this.moreVersions.get(slot) ?? new Map<number, readonly [number, number]>();
+    others.set(key, [create, version]);
+    this.moreVersions.set(slot, others);
+  }
+
+  private wrote(key: number, slot: number): void {
+    const owner = this.slots.owner[slot] as number;
+    if (owner >= 0 && !this.plan.isPlain(owner)) {
+      const keys = this.changedKeys.get(slot);
+      if (keys === undefined) this.changedKeys.set(slot, [key]);
+      else if (!keys.includes(key)) keys.push(key);
+    }
+    this.note(this.writes, this.lastWrite, key, slot);
+  }
+
+  private sawAbsent(key: number, slot: number): void {
+    if (key >= 0) this.note(this.absent, this.lastAbsent, key, slot);
+  }
+
+  private sawPresent(key: number, slot: number): void {
+    if (key >= 0) this.note(this.present, this.lastPresent, key, slot);
+  }
+
+  /** Only the first behind an open slot is ever asked for. */
+  private note(lists: Lists, lastOf: Int32Array, key: number, slot: number): void {
+    const last = lastOf[key] as number;
+    if (last >= 0 && slot >= last && !this.slots.openBetween(last, slot)) return;
+    lastOf[key] = slot;
+    lists.add(key, slot, 0);
+  }
+}
+
+/** What is known of a key at some slot. */
+const State = { unknown: 0, absent: 1, present: 2 } as const;
+
+/** A change that nobody said they made, and that must have been made behind one slot, up to another. */
+export interface MissingChange {
+  readonly key: number;
+  readonly isPut: boolean;
+  readonly from: number;
+  readonly to: number;
+}
+
+/**
+ * Finds changes that are missing between what is known of a key and what is seen of it next: told of all that is known in the order
+ * of slots. Where versions count the changes of a key, that says more.
+ */
+class MissingChanges {
+  readonly found: MissingChange[] = [];
+  private readonly slots: Slots;
+  /** Keys that open slots created. */
+  private readonly openCreates = new Map<number, number>();
+  // Per key: what it was, at which slot, and which slot had put it, 0 if that is not known.
+  private readonly state: Uint8Array;
+  private readonly at: Int32Array;
+  private readonly madeAt: Int32Array;
+  /** Per slot that put a key which had been there: since when that was known; 0 for the others. */
+  private readonly presentBefore: Int32Array;
+
+  constructor(slots: Slots, keys: number) {
+    this.slots = slots;
+    this.state = new Uint8Array(keys).fill(State.absent);
+    this.at = new Int32Array(keys);
+    this.madeAt = new Int32Array(keys);
+    this.presentBefore = new Int32Array(slots.count + 1);
+  }
+
+  put(key: number, slot: number): void {
+    if (this.state[key] === State.present) this.presentBefore[slot] = this.at[key] as number;
+    this.set(key, State.present, slot, slot);
+  }
+
+  deleted(key: number, slot: number): void {
+    this.set(key, State.absent, slot, 0);
+  }
+
+  /** It was changed in a way that is not looked into. */
+  changed(key: number, slot: number): void {
+    this.set(key, State.unknown, slot, 0);
+  }
+
+  sawAbsent(key: number, slot: number): void {
+    if (this.state[key] === State.present) this.need(key, false, this.at[key] as number, slot);
+    this.set(key, State.absent, slot, 0);
+  }
+
+  /** `made`: the slot that put it, 0 if that was not told. */
+  sawPresent(key: number, slot: number, made: number): void {
+    if (this.state[key] === State.absent && made === 0) this.need(key, true, this.at[key] as number, slot);
+    this.set(key, State.present, slot, made);
+  }
+
+  /** Somebody saw that the key was not as a slot had left it. */
+  sawOther(key: number, slot: number, made: number): void {
+    if (made <= 0) return this.sawPresent(key, slot, 0);
+    if (this.madeAt[key] !== made) return;
+    this.need(key, true, this.at[key] as number, slot);
+    this.set(key, State.unknown, slot, 0);
+  }
+
+  /** Somebody saw that the slot created the key. */
+  created(key: number, slot: number): void {
+    if (this.slots.isOpen(slot)) this.openCreates.set(slot, key);
+    const before = this.presentBefore[slot] as number;
+    if (before === 0) return;
+    this.presentBefore[slot] = 0;
+    this.need(key, false, before, slot - 1);
+  }
+
+  /**
+   * To be called once behind the last slot. A key that an open slot created had been deleted before. `writes`, `absent`: per key where
+   * known writes changed it, and where it was seen absent; of those with no open slot between them, the first.
+   */
+  finish(plan: PackedHistory, writes: Lists, absent: Lists): void {
+    for (const [slot, key] of this.openCreates) {
+      const first = lastBelow(writes, key, slot);
+      if (first < 0) continue;
+      const last = this.lastWrite(plan, key, first, slot);
+      const isDelete = plan.columns.plain[this.slots.owner[last] as number] === Plain.delete;
+      if (!isDelete && lastBelow(absent, key, slot - 1) < last) this.need(key, false, last, slot - 1);
+    }
+  }
+
+  /** The last write of a key from a slot on, before the next open slot. */
+  private lastWrite({ columns }: PackedHistory, key: number, first: number, end: number): number {
+    let last = first;
+    for (let slot = first + 1; slot < end && !this.slots.isOpen(slot); slot++)
+      if (columns.key[this.slots.owner[slot] as number] === key) last = slot;
+    return last;
+  }
+
+  private set(key: number, state: number, slot: number, made: number): void {
+    this.state[key] = state;
+    this.at[key] = slot;
+    this.madeAt[key] = made;
+  }
+
+  private need(key: number, isPut: boolean, from: number, to: number): void {
+    if (this.slots.openBetween(from + 1, to)) this.found.push({ key, isPut, from, to });
+  }
+}
+
+/** The last slot of a key that is below a bound; -1 if there is none. */
+function lastBelow({ start, value }: Lists, key: number, bound: number): number {
+  const first = start[key] as number;
+  const at = lowerBound(value, bound, first, start[key + 1] as number);
+  return at === first ? -1 : (value[at - 1] as number);
+}

@@ -1,0 +1,339 @@
+/**
+ * Replays requests, one revision after the other, and compares what clients were answered with what the store holds then. Where nobody heard
+ * an answer the request only has its effect.
+ */
+import type {
+  Compare,
+  DeleteRangeRequest,
+  PutRequest,
+  RangeRequest,
+  TxnRequest,
+} from '../../../../../core/api/kv.ts';
+import { type ByteString, compareStrings, emptyByteString, toText } from '../../../../../core/base/bytes.ts';
+import { kindText } from '../history/call_json.ts';
+import {
+  type DeleteRangeAnswer,
+  type EtcdRequest,
+  type EtcdResponse,
+  foundByDelete,
+  pairBefore,
+  holds,
+  isOneKey,
+  keepsSomething,
+  type LeaseId,
+  noLease,
+  type PutAnswer,
+  type RangeAnswer,
+  type TxnAnswer,
+} from '../history/etcd_history.ts';
+import { type Columns, Plain, Role } from './columns.ts';
+import type { KeyTable, LeaseTable } from './key_table.ts';
+import { keys, Reads } from './reads.ts';
+import type { ReplayStore } from './replay_store.ts';
+
+/** Whether a compare holds for one key of the store; -1: one that nobody ever wrote. */
+function holdsFor(compare: Compare, id: number, store: ReplayStore, leases: LeaseTable): boolean {
+  const exists = id >= 0 && store.mod[id] !== 0;
+  switch (compare.target) {
+    case 'VALUE':
+      return exists && holds(compare.result, compareStrings(store.value[id] as string, compare.value));
+    case 'LEASE': {
+      const lease = exists ? (store.lease[id] as number) : -1;
+      const attached = lease < 0 ? noLease : (leases.leases[lease] as LeaseId);
+      return holds(compare.result, attached < compare.lease ? -1 : attached > compare.lease ? 1 : 0);
+    }
+    case 'MOD':
+      return holds(compare.result, (exists ? (store.mod[id] as number) : 0) - compare.mod_revision);
+    case 'CREATE':
+      return holds(compare.result, (exists ? (store.create[id] as number) : 0) - compare.create_revision);
+    case 'VERSION':
+      return holds(compare.result, (exists ? (store.version[id] as number) : 0) - compare.version);
+  }
+}
+
+/** Applies requests to a store and compares their answers, which may be null where nobody heard one. */
+export class Replay {
+  readonly store: ReplayStore;
+  readonly reads: Reads;
+  /** Whether the last `run` changed the store. */
+  changed = false;
+  private readonly table: KeyTable;
+  private readonly leases: LeaseTable;
+  /** The oldest revision that the last `run` read, without a look at what it found there; Infinity: none but its own. */
+  oldestRead = Infinity;
+  private revision = 0;
+  private sure = true;
+  /** Branches of a txn and of those nested in it, in the order they are met: all are decided before anything changes. */
+  private branches: boolean[] = [];
+  private nextBranch = 0;
+
+  constructor(store: ReplayStore, table: KeyTable, leases: LeaseTable) {
+    this.store = store;
+    this.reads = new Reads(store, table, leases);
+    this.table = table;
+    this.leases = leases;
+  }
+
+  /**
+   * Applies a request as the change at `revision`, or reads at it. False with `clash` if the answer is wrong. `key` is the
+   * number of the request's key, -1 to look it up.
+   */
+  run(
+    request: EtcdRequest,
+    response: EtcdResponse | null,
+    revision: number,
+    sure: boolean,
+    key: number,
+  ): boolean {
+    this.revision = revision;
+    this.reads.revision = revision;
+    this.sure = sure;
+    this.changed = false;
+    this.oldestRead = Infinity;
+    return this.step(request, response, key);
+  }
+
+  /** Compares what somebody told of the state at this revision. */
+  runPast(request: RangeRequest, response: RangeAnswer, revision: number): boolean {
+    this.reads.revision = revision;
+    return this.reads.range(request, response, -1);
+  }
+
+  /** The short way for a put without a lease. */
+  runPut(key: number, value: ByteString, revision: number): void {
+    this.store.put(key, value, -1, revision, true);
+  }
+
+  /** The short way for a plain delete; false if the answer is wrong, without saying why. */
+  runDelete(columns: Columns, i: number, key: number, revision: number): boolean {
+    const exists = this.store.mod[key] !== 0;
+    if (exists !== (columns.detail[i] === 1)) return false;
+    if (exists) this.store.remove(key, revision, true);
+    return true;
+  }
+
+  /** The short way for a plain swap; false if the answer is wrong, without saying why. */
+  runSwap(columns: Columns, i: number, key: number, revision: number): boolean {
+    const isExpected = this.store.mod[key] === columns.operand[i];
+    if (isExpected !== (columns.role[i] === Role.write)) return false;
+    if (isExpected) this.store.put(key, columns.value[i] as ByteString, -1, revision, true);
+    else if (columns.detail[i] === 1) return this.reads.plainGet(columns, i, key, revision);
+    return true;
+  }
+
+  /** The short way for a plain operation without an answer; false if it changes nothing. */
+  runOpen(columns: Columns, i: number, revision: number): boolean {
+    const { store } = this;
+    const key = columns.key[i] as number;
+    const kind = columns.plain[i];
+    const mod = store.mod[key] as number;
+    if (kind === Plain.delete) {
+      if (mod !== 0) store.remove(key, revision, false);
+      return mod !== 0;
+    }
+    if (kind === Plain.swap && mod !== columns.operand[i]) return false;
+    store.put(key, columns.value[i] as ByteString, -1, revision, false);
+    return true;
+  }
+
+  private step(request: EtcdRequest, response: EtcdResponse | null, key: number): boolean {
+    if (response !== null && response.kind !== request.kind) {
+      return this.answeredAs(request, response);
+    }
+    switch (request.kind) {
+      case 'put':
+        return this.put(request.put, response?.kind === 'put' ? response.put : null, key);
+      case 'range':
+        if ((request.range.revision ?? 0) > 0)
+          return this.past(request.range.revision as number, response === null);
+        return response?.kind !== 'range' || this.reads.range(request.range, response.range, key);
+      case 'delete_range': {
+        const answer = response?.kind === 'delete_range' ? response.delete_range : null;
+        return this.deleteRange(request.delete_range, answer);
+      }
+      case 'txn':
+        this.branches = [];
+        this.nextBranch = 0;
+        this.decide(request.txn);
+        return this.txn(request.txn, response?.kind === 'txn' ? response.txn : null);
+      case 'lease_revoke':
+        return this.revoke(this.leases.find(request.lease_revoke.ID));
+      default:
+        return true;
+    }
+  }
+
+  private answeredAs(request: EtcdRequest, response: EtcdResponse): false {
+    return this.reads.fail(-1, 0, `a ${kindText(request)} is answered as a ${kindText(response)}`);
+  }
+
+  /** A read of a certain revision: its answer is compared when the replay is there (`runPast`). */
+  private past(revision: number, isOpen: boolean): boolean {
+    // Of an open request nobody knows that it was not refused: the revision must have been there before it began.
+    if (isOpen && revision >= this.revision) return false;
+    this.oldestRead = Math.min(this.oldestRead, revision);
+    return true;
+  }
+
+  // --- changes
+
+  private put(request: PutRequest, answer: PutAnswer | null, known: number): boolean {
+    const { store } = this;
+    const { key } = request;
+    const id = known >= 0 ? known : this.table.find(key);
+    const isNew = keepsSomething(request) && store.mod[id] === 0;
+    if (isNew) {
+      const text = `right before revision ${this.revision} ${toText(key)} is absent, so that there is nothing to keep`;
+      return this.reads.fail(id, store.lastSure[id] as number, text);
+    }
+    const number =
+      request.ignore_lease === true ? (store.lease[id] as number) : this.leases.find(request.lease);
+    if (number >= 0 && !this.isAlive(number)) {
+      const state = `lease ${this.leases.leases[number]} ${this.leaseState(number)}`;
+      return this.reads.fail(-1, 0, `${state} at revision ${this.revision}`);
+    }
+    const found = answer === null ? undefined : pairBefore(answer, request.prev_kv);
+    if (found !== undefined && !this.reads.previous(id, found)) return false;
+    const keepsValue = request.ignore_value === true;
+    const value = keepsValue ? (store.value[id] as ByteString) : (request.value ?? emptyByteString);
+    // What a kept value is rests on who wrote it.
+    store.put(id, value, number, this.revision, this.sure && !keepsValue);
+    this.changed = true;
+    return true;
+  }
+
+  isAlive(lease: number): boolean {
+    return this.leases.possiblyGranted(lease, this.revision) > (this.store.ended[lease] as number);
+  }
+
+  private leaseState(lease: number): string {
+    if ((this.store.ended[lease] as number) > 0) return 'had been revoked';
+    const isGranted = this.leases.possiblyGranted(lease, Infinity) > 0;
+    return isGranted ? 'was not granted yet' : 'was granted by nobody';
+  }
+
+  private deleteRange(request: DeleteRangeRequest, answer: DeleteRangeAnswer | null): boolean {
+    const kvs = answer === null ? undefined : foundByDelete(answer, request.prev_kv);
+    if (kvs !== undefined) {
+      const { prev_kv: _, ...range } = request;
+      if (!this.reads.range(range, { kvs }, -1)) return false;
+    }
+    let deleted = 0;
+    let [last, sureFrom] = [-1, this.revision];
+    this.table.visit(request.key, request.range_end, (id) => {
+      last = id;
+      sureFrom = Math.min(sureFrom, this.store.lastSure[id] as number);
+      if (this.store.mod[id] === 0) return;
+      this.store.remove(id, this.revision, this.sure);
+      deleted++;
+    });
+    if (deleted > 0) this.changed = true;
+    if (answer === null || answer.deleted === deleted) return true;
+    const key = isOneKey(request.range_end) ? last : -1;
+    return this.reads.fail(
+      key,
+      sureFrom,
+      `${answer.deleted} deleted, but ${keys(deleted)} in it at revision ${this.revision}`,
+    );
+  }
+
+  private revoke(lease: number): boolean {
+    const { store, leases } = this;
+    if (lease < 0 || !this.isAlive(lease)) return false;
+    for (const key of this.keysOf(lease)) store.remove(key, this.revision, this.sure);
+    // Ends that nobody knows of came before it. Without keys it made no revision: then it may stand before the last grants.
+    const before = leases.surelyGranted(lease, this.changed ? this.revision : this.revision - 1);
+    store.end(lease, Math.max((store.ended[lease] as number) + 1, before));
+    return true;
+  }
+
+  /** The lease's keys, in byte order: the order in which etcd deletes them. */
+  private keysOf(lease: number): number[] {
+    const { store, table } = this;
+    const found: number[] = [];
+    for (let key = store.firstKey(lease); key !== -1; key = store.nextKey(key)) found.push(key);
+    this.changed = found.length > 0;
+    return found.sort((a, b) => compareStrings(table.keys[a] as string, table.keys[b] as string));
+  }
+
+  // --- txns
+
+  private decide(txn: TxnRequest): void {
+    const succeeded = txn.compare.every((compare) => this.compare(compare));
+    this.branches.push(succeeded);
+    for (const operation of succeeded ? txn.success : txn.failure) {
+      if (operation.kind === 'txn') this.decide(operation.txn);
+    }
+  }
+
+  private txn(request: TxnRequest, answer: TxnAnswer | null): boolean {
+    const succeeded = this.branches[this.nextBranch++] as boolean;
+    if (answer !== null && answer.succeeded !== succeeded) return this.comparedWrongly(request, succeeded);
+    const operations = succeeded ? request.success : request.failure;
+    if (answer !== null && answer.responses.length !== operations.length) {
+      return this.reads.fail(
+        -1,
+        0,
+        `it has ${operations.length} operations and ${answer.responses.length} results`,
+      );
+    }
+    for (let i = 0; i < operations.length; i++) {
+      const operation = operations[i] as EtcdRequest;
+      const response = answer === null ? null : (answer.responses[i] as EtcdResponse);
+      if (response !== null && response.kind !== operation.kind) return this.answeredAs(operation, response);
+      if (operation.kind === 'txn') {
+        if (!this.txn(operation.txn, response?.kind === 'txn' ? response.txn : null)) return false;
+      } else if (!this.step(operation, response, -1)) {
+        return false;
+      }
+    }
+    return true;
+  }
+
+  private comparedWrongly(request: TxnRequest, succeeded: boolean): boolean {
+    const { store, table } = this;
+    const verb = succeeded ? 'hold' : 'do not hold';
+    // All compares are decided before anything changes: what the store has now is not what they saw.
+    if (this.changed) {
+      return this.reads.fail(
+        -1,
+        0,
+        `the compares of a txn in it ${verb} right before revision ${this.revision}`,
+      );
+    }
+    const odd = succeeded ? request.compare[0] : request.compare.find((compare) => !this.compare(compare));
+    if (odd === undefined) return this.reads.fail(-1, 0, 'it compares nothing, so that it must succeed');
+    let from = this.revision;
+    for (const compare of request.compare) {
+      table.visit(compare.key, compare.range_end, (id) => {
+        from =
+          compare.target === 'VALUE' || compare.target === 'MOD'
+            ? Math.min(from, store.lastSure[id] as number)
+            : 0;
+      });
+    }
+    const only = request.compare.length === 1 && isOneKey(odd.range_end);
+    const state = this.reads.stateOf(odd.key, table.find(odd.key));
+    return this.reads.fail(
+      only ? table.find(odd.key) : -1,
+      from,
+      `its compares ${verb}: right before revision ${this.revision} ${state}`,
+    );
+  }
+
+  private compare(compare: Compare): boolean {
+    if (isOneKey(compare.range_end)) {
+      const id = this.table.find(compare.key);
+      return holdsFor(compare, id, this.store, this.leases);
+    }
+    let all = true;
+    let isEmpty = true;
+    this.table.visit(compare.key, compare.range_end, (id) => {
+      if (this.store.mod[id] === 0) return;
+      isEmpty = false;
+      all &&= holdsFor(compare, id, this.store, this.leases);
+    });
+    // A range without keys is compared as one key that is absent (etcd: applyCompare).
+    return isEmpty ? holdsFor(compare, -1, this.store, this.leases) : all;
+  }
+}

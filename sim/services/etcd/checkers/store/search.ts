@@ -1,0 +1,597 @@
+/**
+ * Finds an order of all operations that explains every answer, or shows that there is none.
+ *
+ * Most revisions name their maker: the write that was answered with them. A revision that no answer names is an open slot. Some write without
+ * an answer must have made it, and which one is what is searched for:
+ *
+ *     revision   2           3        4           5
+ *     maker      put(x, 1)   (open)   put(x, 3)   (open)      <- unanswered: put(x, 2), put(y, 9)
+ *     seen       x = 1       y = 9    x = 3                   <- so put(y, 9) made 3, which leaves put(x, 2) for 5
+ */
+import { type ByteString, toText } from '../../../../../core/base/bytes.ts';
+import { type EtcdRequest, isBlindPut } from '../history/etcd_history.ts';
+import { type Budget, Meter } from '../../../../checkers/linearizability/model.ts';
+import type { CandidateOrder } from './candidate_order.ts';
+import { Plain, Role } from './columns.ts';
+import type { Compactions } from './errors_and_compactions.ts';
+import type { PackedHistory, PastRead } from './packed_history.ts';
+import type { Clash } from './reads.ts';
+import { Replay } from './replay.ts';
+import { ReplayStore } from './replay_store.ts';
+import type { Slots } from './slots.ts';
+import type { Watched } from './watched.ts';
+
+interface StoreClash {
+  /** The operation whose answer can't be; -1 if a slot can't be filled, or a watcher told it. */
+  readonly operation: number;
+  /** Counted from the initial revision. */
+  readonly slot: number;
+  readonly text: string;
+  /** About one key, else null. */
+  readonly key: ByteString | null;
+}
+
+/** That an operation without an answer made a slot. */
+export interface Guess {
+  readonly operation: number;
+  readonly slot: number;
+}
+
+export interface StoreSearchResult {
+  readonly verdict: 'linearizable' | 'violation' | 'unknown';
+  readonly clash: StoreClash | null;
+  readonly steps: number;
+  /** Per slot the operation that made it; of use only if linearizable. */
+  readonly makers: Int32Array;
+  /** What was tried in the clash's slot if nothing could fill it: operations, or complements of classes. */
+  readonly tried: readonly number[];
+}
+
+/**
+ * Replays the revisions one after the other. Where a slot is open it tries the candidates; where an answer is wrong it goes
+ * back to the latest slot that can have to do with it (conflict-directed backjumping: Prosser 1993). An answer that no open
+ * slot has to do with is a violation, whatever was tried.
+ */
+export class StoreSearch {
+  private readonly plan: PackedHistory;
+  private readonly slots: Slots;
+  /** Null if there are no open slots. */
+  private readonly candidates: CandidateOrder['candidates'] | null;
+  private readonly order: CandidateOrder | null;
+  private readonly store: ReplayStore;
+  private readonly replay: Replay;
+  private readonly answers: Answers;
+  private readonly compactions: Compactions;
+  private readonly watched: Watched | null;
+  private readonly makers: Int32Array;
+  private ruledOut: readonly Guess[] = [];
+  private steps = 0;
+  private clash: StoreClash | null = null;
+  private tried: readonly number[] = [];
+  // Per open slot.
+  /** What can fill it, as long as no earlier one changes. */
+  private readonly lists: (readonly number[] | null)[];
+  private readonly position: Int32Array;
+  private readonly marks: Int32Array;
+  /** 1: it was filled with a guess, which is not the first of its list. */
+  private readonly guessed: Uint8Array;
+  private readonly blamed: (Blame | null)[];
+  /** Keys of which it is known that nothing will do that leaves them alone. */
+  private readonly refuted: (number[] | null)[];
+  /** Per operation: index of the open slot that it fills, or -1. */
+  private readonly fills: Int32Array;
+  /** Per class of open operations: members before this one fill slots. */
+  readonly firstFree: Int32Array;
+  /** Per operation: its class and its place in it; -1 for none. */
+  private readonly classOf: Int32Array;
+  private readonly placeInClass: Int32Array;
+  /** Per segment of the facts: changes that fill open slots. */
+  readonly spent: Int32Array;
+  /** Per class of open operations: how many fill slots without that a count of versions called for them. */
+  readonly extra: Int32Array;
+
+  constructor(
+    plan: PackedHistory,
+    slots: Slots,
+    order: CandidateOrder | null,
+    compactions: Compactions,
+    past: readonly PastRead[],
+    watched: Watched | null,
+  ) {
+    const candidates = order === null ? null : order.candidates;
+    this.plan = plan;
+    this.slots = slots;
+    this.candidates = candidates;
+    this.order = order;
+    this.store = new ReplayStore(plan.table.size, plan.leases.size);
+    this.replay = new Replay(this.store, plan.table, plan.leases);
+    this.answers = new Answers(plan, slots, this.replay, past);
+    this.compactions = compactions;
+    this.watched = watched;
+    this.makers = slots.owner.slice();
+    const open = slots.open.length;
+    this.lists = Array.from({ length: open }, () => null);
+    this.position = new Int32Array(open).fill(-1);
+    this.marks = new Int32Array(open);
+    this.guessed = new Uint8Array(open);
+    this.blamed = Array.from({ length: open }, () => null);
+    this.refuted = Array.from({ length: open }, () => null);
+    this.extra = new Int32Array(candidates?.classes.length ?? 0);
+    this.firstFree = new Int32Array(candidates?.classes.length ?? 0);
+    const operations = candidates === null ? 0 : plan.count;
+    this.classOf = new Int32Array(operations).fill(-1);
+    this.placeInClass = new Int32Array(operations);
+    candidates?.classes.forEach(({ members }, number) => {
+      members.forEach((member, place) => {
+        this.classOf[member] = number;
+        this.placeInClass[member] = place;
+      });
+    });
+    this.spent = new Int32Array(candidates === null ? 0 : candidates.facts.quota.length);
+    this.fills = new Int32Array(operations).fill(-1);
+  }
+
+  /** `ruledOut`: guesses that must not be made again. */
+  run(budget: Budget, ruledOut: readonly Guess[]): StoreSearchResult {
+    this.ruledOut = ruledOut;
+    const meter = new Meter(budget);
+    let openAt = 0;
+    const { slots } = this;
+    if (this.candidates !== null) this.store.keepLog(slots.count + 1);
+    for (let s = 0; s <= slots.count; s++) {
+      let blame: Blame | null = null;
+      const owner = slots.owner[s] as number;
+      if (s > 0 && owner === -1) {
+        this.position[openAt] = -1;
+        this.lists[openAt] = null;
+        this.blamed[openAt] = null;
+        this.refuted[openAt] = null;
+        this.guessed[openAt] = 0;
+        this.marks[openAt] = this.store.mark();
+        blame = this.fill(openAt++);
+      } else if (s > 0) {
+        const mark = this.store.mark();
+        blame = this.blameOf(this.answers.apply(s) ?? this.unheard(s, mark));
+      }
+      blame ??= this.observe(s);
+      while (blame !== null) {
+        if (meter.isSpent(this.steps, 0)) return this.result('unknown');
+        const back = blame.latest();
+        if (back < 0) return this.result('violation');
+        this.store.rollBack(this.marks[back] as number);
+        this.leave(back, blame);
+        for (let later = openAt - 1; later >= back; later--) this.unfill(later);
+        openAt = back + 1;
+        s = slots.open[back] as number;
+        this.answers.goBack(s);
+        blame = this.fill(back) ?? this.observe(s);
+      }
+    }
+    return this.result('linearizable');
+  }
+
+  /** Which keys an answered delete of a range removed rests on the open slots before it. */
+  private unheard(slot: number, mark: number): WrongAnswer | null {
+    const { watched, plan, slots, store } = this;
+    if (watched === null || plan.isPlain(slots.owner[slot] as number)) return null;
+    // Puts are the same in every order: if a watcher missed them, that is for the checks of watches to say.
+    const hasDeleted = store.keysChangedSince(mark).some((key) => store.mod[key] === 0);
+    if (!hasDeleted || watched.agree(slot + slots.initial, store, mark)) return null;
+    return { ...about('a watcher heard of other changes'), operation: -1, slot };
+  }
+
+  /** What fills an open slot led to a contradiction: takes over whose fault that was, but for the slot itself. The store is as before the slot. */
+  private leave(index: number, blame: Blame): void {
+    const { plan, slots, candidates } = this;
+    const operation = this.makers[slots.open[index] as number] as number;
+    // What a txn did rests on all that it compared.
+    if (!plan.isPlain(operation)) this.blameFor(plan.at(operation).input, index, blame);
+    const key = blame.keyOf(index);
+    if (key >= 0 && candidates?.touches(operation, key) === false) (this.refuted[index] ??= []).push(key);
+    blame.remove(index);
+    const known = this.blamed[index];
+    if (known) blame.addAll(known);
+    this.blamed[index] = blame;
+  }
+
+  private observe(slot: number): Blame | null {
+    return this.blameOf(this.answers.observe(slot, this.makers[slot] as number));
+  }
+
+  private result(verdict: StoreSearchResult['verdict']): StoreSearchResult {
+    return {
+      verdict,
+      clash: verdict === 'linearizable' ? null : this.clash,
+      steps: this.steps,
+      makers: this.makers,
+      tried: this.tried,
+    };
+  }
+
+  // --- open slots
+
+  /** Fills an open slot with the next candidate. Returns those to blame if there is none. */
+  private fill(index: number): Blame | null {
+    const { order, slots, store } = this;
+    if (this.position[index] === -1 && this.lists[index] === null && this.guessed[index] === 0) {
+      // Most often the first will do, and the others need not be put in order.
+      const best = order?.bestAt(index, store.mod, this) ?? null;
+      if (best !== null && this.take(best, index)) {
+        // If a guess will not do all are tried, this one as well.
+        if (order?.isGuess === true) this.guessed[index] = 1;
+        else this.position[index] = 0;
+        return null;
+      }
+    }
+    const list = (this.lists[index] ??= order?.listAt(index, store.mod, this) ?? []);
+    for (let at = (this.position[index] as number) + 1; at < list.length; at++) {
+      if (this.isRefuted(list[at] as number, index) || !this.take(list[at] as number, index)) continue;
+      this.position[index] = at;
+      return null;
+    }
+    if (list.length === 0 || this.clash === null) {
+      this.clash = { operation: -1, slot: slots.open[index] as number, text: '', key: null };
+      this.tried = list;
+    }
+    return this.blameAt(index);
+  }
+
+  /** Those that are to blame for what could not fill an open slot. Most slots are filled at once, and need none. */
+  private blameAt(index: number): Blame {
+    return (this.blamed[index] ??= new Blame());
+  }
+
+  /** Whether a candidate leaves alone what has to be changed, as another did before. */
+  private isRefuted(entry: number, index: number): boolean {
+    const { candidates } = this;
+    const keys = this.refuted[index];
+    if (!keys || candidates === null) return false;
+    for (let at = 0; at < keys.length; at++) if (!candidates.touches(entry, keys[at] as number)) return true;
+    return false;
+  }
+
+  /** Fills an open slot with a candidate if that can be; else those that prevent it are to blame. */
+  private take(entry: number, index: number): boolean {
+    const { slots, plan, replay, store } = this;
+    const slot = slots.open[index] as number;
+    this.steps++;
+    const operation = entry >= 0 ? entry : this.freeMember(~entry, slot, index);
+    if (operation < 0 || this.isRuledOut(operation, slot)) return false;
+    const user = this.fills[operation] as number;
+    if (user >= 0) {
+      this.blameAt(index).add(user, anyKey);
+      return false;
+    }
+    if (this.isSpent(operation, slot, index)) return false;
+    const isPlain = plan.isPlain(operation);
+    const revision = slot + slots.initial;
+    const runs = isPlain
+      ? replay.runOpen(plan.columns, operation, revision)
+      : replay.run(plan.at(operation).input, null, revision, false, -1) && replay.changed;
+    const isHeard = runs && (this.watched?.agree(revision, store, this.marks[index] as number) ?? true);
+    if (isHeard && (isPlain || this.couldReadPast(operation, slot))) {
+      this.fills[operation] = index;
+      this.makers[slot] = operation;
+      this.spend(operation, slot, 1);
+      return true;
+    }
+    store.rollBack(this.marks[index] as number);
+    // What a plain one changes, if anything, is the same whatever was before.
+    if (!(runs && isPlain)) this.blameFor(plan.at(operation).input, index, this.blameAt(index));
+    return false;
+  }
+
+  private isRuledOut(operation: number, slot: number): boolean {
+    for (const guess of this.ruledOut) if (guess.operation === operation && guess.slot === slot) return true;
+    return false;
+  }
+
+  /** A txn whose reads of older revisions had been compacted has no effect. */
+  private couldReadPast(operation: number, slot: number): boolean {
+    const { oldestRead } = this.replay;
+    return oldestRead === Infinity || this.compactions.allow(operation, slot, oldestRead);
+  }
+
+  private unfill(index: number): void {
+    const slot = this.slots.open[index] as number;
+    const operation = this.makers[slot] as number;
+    if (operation >= 0) {
+      this.fills[operation] = -1;
+      const number = this.classOf[operation] as number;
+      if (number >= 0) {
+        const place = this.placeInClass[operation] as number;
+        this.firstFree[number] = Math.min(place, this.firstFree[number] as number);
+      }
+      this.spend(operation, slot, -1);
+    }
+    this.makers[slot] = -1;
+  }
+
+  /** Whether as many changes of the operation's keys as versions allow are used up by others. */
+  private isSpent(operation: number, slot: number, index: number): boolean {
+    const candidates = this.candidates as CandidateOrder['candidates'];
+    const { facts } = candidates;
+    if (facts.evidence.has(slot)) return false;
+    for (const key of candidates.certainOf(operation)) {
+      const segment = facts.segmentAt(key, slot);
+      if (segment < 0 || (this.spent[segment] as number) < (facts.quota[segment] as number)) continue;
+      const from = (facts.segmentFrom[segment] as number) + this.slots.initial;
+      this.blameBetween(key, from, index, this.blameAt(index));
+      return true;
+    }
+    return false;
+  }
+
+  private spend(operation: number, slot: number, by: number): void {
+    const candidates = this.candidates as CandidateOrder['candidates'];
+    const { facts } = candidates;
+    if (facts.evidence.has(slot)) return;
+    for (const key of candidates.certainOf(operation)) {
+      const segment = facts.segmentAt(key, slot);
+      const number = segment < 0 ? (this.classOf[operation] as number) : -1;
+      if (segment >= 0) this.spent[segment] = (this.spent[segment] as number) + by;
+      else if (number >= 0) this.extra[number] = (this.extra[number] as number) + by;
+    }
+  }
+
+  /** A member of the class that fills no slot. If there is none those it is used for are to blame. */
+  private freeMember(number: number, slot: number, index: number): number {
+    const { candidates, fills } = this;
+    const members = candidates?.classes[number]?.members ?? [];
+    const alone = this.candidates?.identified[index]?.length === 1;
+    let skipped = false;
+    for (let at = this.firstFree[number] as number; at < members.length; at++) {
+      const member = members[at] as number;
+      if ((candidates?.lowest[member] as number) > slot) break;
+      // One that another slot can't do without is not free.
+      if (fills[member] === -1 && (alone || candidates?.assigned[member] !== 1)) return member;
+      if (fills[member] === -1) skipped = true;
+      else if (!skipped) this.firstFree[number] = at + 1;
+    }
+    const key = candidates?.classes[number]?.key ?? anyKey;
+    for (const member of members) {
+      const user = fills[member] as number;
+      if (user >= 0 && user < index) this.blameAt(index).add(user, key);
+    }
+    return -1;
+  }
+
+  /** An open request had no effect or could not be: those that changed what it depends on are to blame. */
+  private blameFor(input: EtcdRequest, index: number, blame: Blame): void {
+    const { table } = this.plan;
+    const add = (key: ByteString, rangeEnd: ByteString | undefined, whole: boolean): void =>
+      table.visit(key, rangeEnd, (id) =>
+        this.blameBetween(id, whole ? 0 : (this.store.lastSure[id] as number), index, blame),
+      );
+    if (input.kind === 'lease_revoke') this.blameBetween(-1, 0, index, blame);
+    if (input.kind === 'delete_range') add(input.delete_range.key, input.delete_range.range_end, false);
+    if (input.kind === 'put' && !isBlindPut(input.put)) this.blameBetween(-1, 0, index, blame);
+    if (input.kind !== 'txn') return;
+    for (const { key, range_end, target } of input.txn.compare)
+      add(key, range_end, target !== 'MOD' && target !== 'VALUE');
+    for (const each of input.txn.success) this.blameFor(each, index, blame);
+    for (const each of input.txn.failure) this.blameFor(each, index, blame);
+  }
+
+  /** Adds the open slots above a revision, before index `end`, at which somebody may have touched the key. */
+  private blameBetween(key: number, from: number, end: number, blame: Blame): void {
+    const { slots, candidates } = this;
+    const touched = key < 0 ? 0 : (candidates?.touchedFrom[key] as number);
+    const lowest = Math.max(from - slots.initial + 1, touched);
+    for (let index = end - 1; index >= 0 && (slots.open[index] as number) >= lowest; index--)
+      blame.add(index, key);
+  }
+
+  /** An answer is wrong: the open slots that can have to do with it are to blame. Null if none is wrong. */
+  private blameOf(wrong: WrongAnswer | null): Blame | null {
+    if (wrong === null) return null;
+    this.steps++;
+    const { operation, slot: s, key, from, until, text } = wrong;
+    this.clash = {
+      operation,
+      slot: s,
+      text,
+      key: key < 0 ? null : (this.plan.table.keys[key] as ByteString),
+    };
+    const blame = new Blame();
+    const { open, initial } = this.slots;
+    const last = Math.min(s, until - initial);
+    let end = 0;
+    for (let high = open.length; end < high;) {
+      const middle = (end + high) >> 1;
+      if ((open[middle] as number) <= last) end = middle + 1;
+      else high = middle;
+    }
+    this.blameBetween(key, from, end, blame);
+    return blame;
+  }
+}
+
+/** Not about one key. */
+const anyKey = -1;
+
+/**
+ * Open slots, by their index, that have to do with a contradiction. With each stands the key that all of it is about, if there is
+ * one: then the contradiction stays whatever else fills the slot, as long as neither that nor what filled it touches the key.
+ */
+class Blame {
+  private readonly keys = new Map<number, number>();
+
+  add(index: number, key: number): void {
+    const known = this.keys.get(index);
+    if (known === undefined) this.keys.set(index, key);
+    else if (known !== key) this.keys.set(index, anyKey);
+  }
+
+  addAll(other: Blame): void {
+    for (const [index, key] of other.keys) this.add(index, key);
+  }
+
+  remove(index: number): void {
+    this.keys.delete(index);
+  }
+
+  keyOf(index: number): number {
+    return this.keys.get(index) ?? anyKey;
+  }
+
+  /** The latest slot; -1 if there is none. */
+  latest(): number {
+    let latest = -1;
+    for (const index of this.keys.keys()) if (index > latest) latest = index;
+    return latest;
+  }
+}
+
+/** An answer that is not the store's. */
+interface WrongAnswer extends Clash {
+  /** -1: a watcher's. */
+  readonly operation: number;
+  /** Whose state it was compared with. */
+  readonly slot: number;
+}
+
+/** Compares the answers of a history with the states of a replay, slot after slot. */
+class Answers {
+  private readonly plan: PackedHistory;
+  private readonly slots: Slots;
+  private readonly replay: Replay;
+  private readonly store: ReplayStore;
+  /** By revision. */
+  private readonly past: readonly PastRead[];
+  private nextPast = 0;
+
+  constructor(plan: PackedHistory, slots: Slots, replay: Replay, past: readonly PastRead[]) {
+    this.plan = plan;
+    this.slots = slots;
+    this.replay = replay;
+    this.store = replay.store;
+    this.past = past;
+  }
+
+  /** Makes the slot with the write that owns it. */
+  apply(slot: number): WrongAnswer | null {
+    const owner = this.slots.owner[slot] as number;
+    if (!this.plan.effects.has(owner)) return this.check(owner, slot, true);
+    this.replay.run(this.plan.at(owner).input, null, slot + this.slots.initial, true, -1);
+    return null;
+  }
+
+  /** Checks those who saw a slot's state, at the time or later. `maker`: the operation that made the slot. */
+  observe(slot: number, maker: number): WrongAnswer | null {
+    const { slots, plan, replay, store } = this;
+    const end = slots.bucketStart[slot + 1] as number;
+    if (slots.bucketStart[slot] === end) return this.readLater(slot);
+    const { role, plain, key, mod, value, create, version, lease } = plan.columns;
+    let revokes = false;
+    for (let at = slots.bucketStart[slot] as number; at < end; at++) {
+      const i = slots.bucket[at] as number;
+      const each = role[i] as number;
+      if (plain[i] === Plain.get) {
+        const k = key[i] as number;
+        // Most often all that it tells is so.
+        if (
+          mod[i] === store.mod[k] &&
+          version[i] === store.version[k] &&
+          create[i] === store.create[k] &&
+          (lease[i] === 0 || store.lease[k] === -1) &&
+          (mod[i] === 0 || value[i] === store.value[k])
+        )
+          continue;
+        if (replay.reads.plainGet(plan.columns, i, k, slot + slots.initial)) continue;
+        return this.wrong(i, slot, replay.reads.clash as Clash);
+      }
+      if (each === Role.revoke) revokes = true;
+      if (each !== Role.observe && each !== Role.stale) continue;
+      const wrong = this.check(i, slot, false);
+      if (wrong !== null) return wrong;
+    }
+    if (revokes) {
+      for (let at = slots.bucketStart[slot] as number; at < end; at++) {
+        const i = slots.bucket[at] as number;
+        const wrong = role[i] === Role.revoke && maker !== i ? this.revoke(i, slot) : null;
+        if (wrong !== null) return wrong;
+      }
+    }
+    return this.readLater(slot);
+  }
+
+  private readLater(slot: number): WrongAnswer | null {
+    const { past, replay } = this;
+    if (this.nextPast === past.length) return null;
+    const revision = slot + this.slots.initial;
+    for (; this.nextPast < past.length; this.nextPast++) {
+      const read = past[this.nextPast] as PastRead;
+      if (read.revision > revision) break;
+      if (!replay.runPast(read.request, read.response, revision))
+        return this.wrong(read.by, slot, replay.reads.clash as Clash);
+    }
+    return null;
+  }
+
+  /** A search goes back to a slot. */
+  goBack(slot: number): void {
+    const { past } = this;
+    const revision = slot + this.slots.initial;
+    let at = Math.min(this.nextPast, past.length);
+    while (at > 0 && (past[at - 1] as PastRead).revision >= revision) at--;
+    this.nextPast = at;
+  }
+
+  private check(i: number, s: number, sure: boolean): WrongAnswer | null {
+    const { plan, replay, slots } = this;
+    const { columns } = plan;
+    const key = columns.key[i] as number;
+    switch (columns.plain[i]) {
+      case Plain.put:
+        replay.runPut(key, columns.value[i] as ByteString, s + slots.initial);
+        return null;
+      case Plain.delete:
+        if (replay.runDelete(columns, i, key, s + slots.initial)) return null;
+        break;
+      case Plain.swap:
+        if (replay.runSwap(columns, i, key, s + slots.initial)) return null;
+        break;
+      default:
+    }
+    const { input, outcome } = plan.at(i);
+    if (outcome.status !== 'ok') return null;
+    if (replay.run(input, outcome.output, s + slots.initial, sure, key)) {
+      if (replay.changed === sure) return null;
+      const text = sure ? 'it is said to have changed the store, which it does not' : 'it changes the store';
+      return this.wrong(i, s, about(`${text} at revision ${s + slots.initial}`));
+    }
+    return this.wrong(i, s, replay.reads.clash as Clash);
+  }
+
+  private revoke(i: number, s: number): WrongAnswer | null {
+    const { plan, store, replay, slots } = this;
+    const { input } = plan.at(i);
+    const lease = input.kind === 'lease_revoke' ? plan.leases.find(input.lease_revoke.ID) : -1;
+    const revision = s + slots.initial;
+    if (lease < 0) return null;
+    const name = plan.leases.leases[lease];
+    const ended = store.ended[lease] as number;
+    if (plan.leases.possiblyGranted(lease, revision + 1) <= ended) {
+      const state = ended > 0 ? 'had been revoked before' : 'was not granted yet';
+      return this.wrong(i, s, about(`lease ${name} ${state}`));
+    }
+    if (store.hasKeys(lease)) {
+      const key = toText(plan.table.keys[store.firstKey(lease)] as ByteString);
+      const text = `at revision ${revision} lease ${name} has the key ${key}, so that it must make a revision of its own`;
+      return this.wrong(i, s, about(text));
+    }
+    // It may have been granted at this very revision.
+    replay.run(input, null, revision + 1, true, -1);
+    return null;
+  }
+
+  private wrong(operation: number, slot: number, clash: Clash): WrongAnswer {
+    return { ...clash, operation, slot };
+  }
+}
+
+/** About no key in particular. */
+function about(text: string): Clash {
+  return { key: -1, from: 0, until: Infinity, text };
+}

@@ -1,0 +1,251 @@
+/**
+ * Judges the store by values alone, for histories whose answers carry no revisions (other systems, old logs). It needs a search over all orders
+ * that real time allows, which only short histories can afford; where there are revisions `checkStore` does the same in one pass.
+ */
+import type { Compare, RangeRequest, RequestOp, TxnRequest } from '../../../../../core/api/kv.ts';
+import { type ByteString, compareStrings, emptyByteString, toText } from '../../../../../core/base/bytes.ts';
+import { quoted, requestText, responseText } from '../history/call_words.ts';
+import {
+  type EtcdOperation,
+  type EtcdRequest,
+  type EtcdResponse,
+  foundByDelete,
+  holds,
+  inRange,
+  isBlindPut,
+  isInKeyOrder,
+  isLocalRead,
+  isOneKey,
+  noLease,
+  type Pair,
+  pairBefore,
+  type RangeAnswer,
+  type TxnAnswer,
+} from '../history/etcd_history.ts';
+import { type CheckOptions, judgeHistory, type LinearizabilityReport } from '../../../../checkers/linearizability/check.ts';
+import { impossible, type Model } from '../../../../checkers/linearizability/model.ts';
+import { hasWritten, mayWrite } from './columns.ts';
+import { KeyTable } from './key_table.ts';
+
+/**
+ * Judges a history of the store by values, where answers carry no revisions: keys that some operation touches together are one
+ * object, the others are judged on their own. Null if it has requests that values can't judge.
+ */
+export function checkWholeStore(
+  history: readonly EtcdOperation[],
+  options: CheckOptions,
+): LinearizabilityReport | null {
+  const judged = history.filter(
+    ({ input, outcome }) => outcome.status === 'ok' || (outcome.status === 'unknown' && mayWrite(input)),
+  );
+  const isJudged = ({ input, outcome }: EtcdOperation): boolean =>
+    isJudgedByValues(input) && !(outcome.status === 'ok' && outcome.output.kind === 'error');
+  if (!judged.every(isJudged)) return null;
+  const partOf = partsByTouch(judged);
+  // A txn that only compares is answered by one member, out of what that has (etcd: isTxnSerializable).
+  const first = {
+    callNs: judged.reduce((least, { callNs }) => Math.min(least, callNs), 0),
+    callSequence: -1,
+  };
+  const timed = judged.map((each) => (isLocalRead(each.input) ? { ...each, ...first } : each));
+  return judgeHistory(timed, { ...storeModel, part: (input) => partOf.get(input) ?? '' }, options);
+}
+
+/** By request the part that it belongs to. Parts have no key in common, and are named by their keys. */
+function partsByTouch(history: readonly EtcdOperation[]): Map<EtcdRequest, string> {
+  const table = new KeyTable();
+  for (const { input, outcome } of history) {
+    visitKeys(input, (key) => table.intern(key));
+    if (outcome.status === 'ok') visitPairs(outcome.output, (key) => table.intern(key));
+  }
+  const parent = Int32Array.from(table.keys.keys());
+  const rootOf = (id: number): number => {
+    let root = id;
+    while (parent[root] !== root) root = parent[root] as number;
+    parent[id] = root;
+    return root;
+  };
+  const touched = history.map(({ input }) => {
+    let first = -1;
+    visitRanges(input, (key, rangeEnd) =>
+      table.visit(key, rangeEnd, (id) => {
+        if (first < 0) first = id;
+        else parent[rootOf(id)] = rootOf(first);
+      }),
+    );
+    return first;
+  });
+  const names = new Map<number, ByteString[]>();
+  for (const id of table.inOrder()) {
+    const name = names.get(rootOf(id));
+    if (name === undefined) names.set(rootOf(id), [table.keys[id] as ByteString]);
+    else name.push(table.keys[id] as ByteString);
+  }
+  const nameOf = (id: number): string =>
+    id < 0 ? '' : (names.get(rootOf(id)) ?? []).sort(compareStrings).map(toText).join(', ');
+  return new Map(history.map(({ input }, at) => [input, nameOf(touched[at] as number)]));
+}
+
+function visitRanges(
+  input: EtcdRequest,
+  visitor: (key: ByteString, rangeEnd: ByteString | undefined) => void,
+): void {
+  if (input.kind === 'put') visitor(input.put.key, undefined);
+  else if (input.kind === 'range') visitor(input.range.key, input.range.range_end);
+  else if (input.kind === 'delete_range') visitor(input.delete_range.key, input.delete_range.range_end);
+  else if (input.kind === 'txn') {
+    const { compare, success, failure } = input.txn;
+    for (const { key, range_end } of compare) visitor(key, range_end);
+    for (const each of [...success, ...failure]) visitRanges(each, visitor);
+  }
+}
+
+/** Keys that are named: not the ends of ranges of many. */
+function visitKeys(input: EtcdRequest, visitor: (key: ByteString) => void): void {
+  visitRanges(input, (key, rangeEnd) => {
+    if (isOneKey(rangeEnd)) visitor(key);
+  });
+}
+
+function visitPairs(output: EtcdResponse, visitor: (key: ByteString) => void): void {
+  if (output.kind === 'range') for (const { key } of output.range.kvs) visitor(key);
+  if (output.kind === 'txn') for (const each of output.txn.responses) visitPairs(each, visitor);
+  if (output.kind === 'delete_range') for (const { key } of output.delete_range.prev_kvs ?? []) visitor(key);
+}
+
+interface Held {
+  readonly value: ByteString;
+  readonly version: number;
+}
+
+/** Keys that exist, in byte order. Never changed: every change makes another. */
+type StoreState = ReadonlyMap<ByteString, Held>;
+
+/** Whether values and versions alone can judge a request: nothing in it names a revision or a lease, or sorts. */
+export function isJudgedByValues(input: EtcdRequest): boolean {
+  // What a put keeps only revisions tell.
+  if (input.kind === 'put') return isBlindPut(input.put);
+  if (input.kind === 'range') {
+    const { revision = 0, serializable } = input.range;
+    return revision === 0 && serializable !== true && isInKeyOrder(input.range);
+  }
+  if (input.kind === 'delete_range') return true;
+  if (input.kind !== 'txn') return false;
+  const { compare, success, failure } = input.txn;
+  const targets = compare.every(({ target }) => target === 'VALUE' || target === 'VERSION');
+  return targets && [...success, ...failure].every(isJudgedByValues);
+}
+
+/** etcd's store without its revisions: what keys hold, how often they were written, and what requests answer then. */
+const storeModel: Model<StoreState, EtcdRequest, EtcdResponse> = {
+  initial: new Map(),
+  step(state, input, output) {
+    if (output !== undefined && output.kind !== input.kind) return impossible;
+    const next = apply(state, input, output ?? null, state);
+    // Not knowing the answer, a request that changes nothing is the same as none.
+    return next === null || (output === undefined && next === state) ? impossible : next;
+  },
+  key: (state) => JSON.stringify([...state].map(([key, { value, version }]) => [key, value, version])),
+  writes: (input, output) => (output === undefined ? mayWrite(input) : hasWritten(input, output)),
+  describe: (input, output) => requestText(input) + (output === undefined ? '' : responseText(input, output)),
+  describeState: (state) =>
+    state.size === 0
+      ? 'the store is empty'
+      : `the store holds ${[...state].map(([key, { value }]) => `${toText(key)} = ${quoted(value)}`).join(', ')}`,
+};
+
+/** The state after a request, null if the answer is wrong. `before`: the state that compares look at. */
+function apply(
+  state: StoreState,
+  input: EtcdRequest,
+  output: EtcdResponse | null,
+  before: StoreState,
+): StoreState | null {
+  if (input.kind === 'put') {
+    const { key, value = emptyByteString, prev_kv } = input.put;
+    const old = state.get(key);
+    const found = output?.kind === 'put' ? pairBefore(output.put, prev_kv) : undefined;
+    if (found !== undefined && !isPair(found, key, old)) return null;
+    return stateWith(state, [key], { value, version: (old?.version ?? 0) + 1 });
+  }
+  if (input.kind === 'range') {
+    return output?.kind !== 'range' || isRange(state, input.range, output.range) ? state : null;
+  }
+  if (input.kind === 'delete_range') {
+    const { key: from, range_end, prev_kv } = input.delete_range;
+    const found = [...state.keys()].filter((key) => inRange(key, from, range_end));
+    if (output?.kind === 'delete_range') {
+      const pairs = foundByDelete(output.delete_range, prev_kv);
+      if (output.delete_range.deleted !== found.length) return null;
+      if (pairs !== undefined && !arePairs(pairs, found, state)) return null;
+    }
+    return found.length === 0 ? state : stateWith(state, found, null);
+  }
+  if (input.kind !== 'txn') return state;
+  return applyTxn(state, input.txn, output?.kind === 'txn' ? output.txn : null, before);
+}
+
+function applyTxn(
+  state: StoreState,
+  { compare: compares, success, failure }: TxnRequest,
+  answer: TxnAnswer | null,
+  before: StoreState,
+): StoreState | null {
+  const succeeded = compares.every((compare) => holdsIn(before, compare));
+  const operations = succeeded ? success : failure;
+  if (answer !== null && (answer.succeeded !== succeeded || answer.responses.length !== operations.length))
+    return null;
+  let next: StoreState | null = state;
+  for (let at = 0; at < operations.length && next !== null; at++) {
+    const response: EtcdResponse | null = answer?.responses[at] ?? null;
+    const operation = operations[at] as RequestOp;
+    const isOther = response !== null && response.kind !== operation.kind;
+    next = isOther ? null : apply(next, operation, response, before);
+  }
+  return next;
+}
+
+function stateWith(state: StoreState, keys: readonly ByteString[], to: Held | null): StoreState {
+  const next = new Map(state);
+  for (const key of keys) next.delete(key);
+  if (to === null) return next;
+  for (const key of keys) next.set(key, to);
+  return new Map([...next].sort(([a], [b]) => compareStrings(a, b)));
+}
+
+function isPair(pair: Pair | null, key: ByteString, held: Held | undefined): boolean {
+  if (pair === null || held === undefined) return pair === null && held === undefined;
+  const sameVersion = pair.version === undefined || pair.version === held.version;
+  // Nothing that is judged here attaches leases.
+  const isFree = pair.lease === undefined || pair.lease === noLease;
+  return pair.key === key && pair.value === held.value && sameVersion && isFree;
+}
+
+function arePairs(pairs: readonly Pair[], keys: readonly ByteString[], state: StoreState): boolean {
+  return (
+    pairs.length === keys.length && keys.every((key, at) => isPair(pairs[at] as Pair, key, state.get(key)))
+  );
+}
+
+function isRange(state: StoreState, request: RangeRequest, { kvs, count }: RangeAnswer): boolean {
+  const found = [...state.keys()].filter((key) => inRange(key, request.key, request.range_end));
+  if (count !== undefined && count !== found.length) return false;
+  if (request.count_only === true) return kvs.length === 0;
+  const limit = (request.limit ?? 0) > 0 ? (request.limit as number) : found.length;
+  const shown = found.slice(0, limit);
+  if (request.keys_only !== true) return arePairs(kvs, shown, state);
+  return kvs.length === shown.length && shown.every((key, at) => kvs[at]?.key === key);
+}
+
+function holdsIn(state: StoreState, compare: Compare): boolean {
+  const { key, range_end, result } = compare;
+  const keys = isOneKey(range_end)
+    ? [key]
+    : [...state.keys()].filter((each) => inRange(each, key, range_end));
+  return keys.every((each) => {
+    const held = state.get(each);
+    if (compare.target === 'VALUE')
+      return held !== undefined && holds(result, compareStrings(held.value, compare.value));
+    return compare.target === 'VERSION' && holds(result, (held?.version ?? 0) - compare.version);
+  });
+}

@@ -1,0 +1,450 @@
+/**
+ * Whether a history of etcd's v2 API has an order that explains it: `checkV2` (etcd: v2 API, atomic operations and quorum reads).
+ *
+ * Every change has an index of its own, larger than all before it. That makes most orders certain:
+ *
+ *     client 1   set(/a, "1") of index 7 |---|
+ *     client 2   set(/a, "2") of index 8 |---|
+ *     client 3                                 get(/a) = "1" |---|      <- broken: index 8 came after 7
+ *
+ * A node with a time to live brings along an operation that nobody called, `expire`: it may take the node away at any time after that.
+ */
+import { nsPerSecond } from '../../../../../core/limits.ts';
+import {
+  type CheckOptions,
+  judgeHistory,
+  type LinearizabilityReport,
+  undecided,
+} from '../../../../checkers/linearizability/check.ts';
+import { impossible, type Model } from '../../../../checkers/linearizability/model.ts';
+import { plural } from '../../../../checkers/linearizability/report.ts';
+import {
+  cleanPath,
+  nameInOrder,
+  parentOf,
+  V2Error,
+  type V2NodeView,
+  type V2Operation,
+  type V2Request,
+  type V2Response,
+  type WatchedEvent,
+} from './operation.ts';
+
+export const v2Guarantee = {
+  name: 'v2 store',
+  guarantee:
+    'All answers are those of one order of the operations; every change has an index of its own that grows, compares see what is there, nothing expires before its time (etcd: v2 API, atomic operations and quorum reads).',
+} as const;
+
+interface V2Options extends CheckOptions {
+  /** How much earlier than its time to live a node may expire because clocks differ, in nanoseconds. */
+  readonly clockErrorNs?: number;
+  /** What is known to have expired, and when it was heard of, by the operation that gave it its time. */
+  readonly expired?: ReadonlyMap<number, WatchedEvent>;
+}
+
+export function checkV2(
+  history: readonly V2Operation[],
+  { clockErrorNs = 0, expired, ...options }: V2Options,
+): LinearizabilityReport {
+  const relevant = history.filter(
+    ({ input, outcome }) => outcome.status === 'ok' || (outcome.status === 'unknown' && input.kind !== 'get'),
+  );
+  let id = 0;
+  for (const each of history) id = Math.max(id, each.id);
+  const operations = relevant.flatMap((operation, at) =>
+    withExpiry(operation, at, ++id, clockErrorNs, expired?.get(operation.id) ?? null),
+  );
+  const report = judgeHistory(operations, v2Model, { ...options, guarantee: v2Guarantee });
+  if (report.verdict === 'violation' && relevant.some(isNameless))
+    return undecided(report, 'nobody knows the name that a createInOrder without an answer made');
+  const detail = plural(relevant.length, 'operation');
+  return { ...report, checks: report.checks.map((check) => ({ ...check, detail })) };
+}
+
+function isNameless({ input, outcome }: V2Operation): boolean {
+  return input.kind === 'createInOrder' && outcome.status === 'unknown';
+}
+
+/** What gives a node a time to live brings along an operation that nobody called: it may take the node away after that time. */
+function withExpiry(
+  operation: V2Operation,
+  at: number,
+  expiryId: number,
+  clockErrorNs: number,
+  watched: WatchedEvent | null,
+): V2Operation[] {
+  const { input, callNs, callSequence } = operation;
+  if (input.stale === true) return [{ ...operation, callNs: -1, callSequence: at }];
+  const owned = { ...operation, input: { ...input, owner: operation.id } };
+  if (input.ttl === undefined) return [owned];
+  const made = keyOf(operation);
+  if (made === null) return [operation];
+  const expire: V2Operation = {
+    id: expiryId,
+    process: -1,
+    client: 'nobody',
+    input: { kind: 'expire', key: made, owner: operation.id },
+    callNs: callNs + input.ttl * nsPerSecond - clockErrorNs,
+    callSequence,
+    ...(watched === null ? neverSeen : expiredBy(watched)),
+  };
+  return [owned, expire];
+}
+
+const neverSeen = { returnNs: null, returnSequence: null, outcome: { status: 'unknown' } } as const;
+
+/** A watcher heard of it: it was gone by then. */
+function expiredBy({
+  event: { node, prevNode, atNs },
+}: WatchedEvent): Pick<V2Operation, 'returnNs' | 'returnSequence' | 'outcome'> {
+  const output = { error: null, node, prevNode: prevNode ?? null };
+  return { returnNs: atNs, returnSequence: 1, outcome: { status: 'ok', output } };
+}
+
+/** Of the node that it made or changed, as far as anybody knows; null if it did nothing. */
+function keyOf({ input: { kind, key }, outcome, id }: V2Operation): string | null {
+  if (outcome.status !== 'ok') return kind === 'createInOrder' ? namelessPath(key, id) : key;
+  return outcome.output.error === null ? (outcome.output.node?.key ?? key) : null;
+}
+
+/** Of a change whose answer nobody heard. */
+const unknownIndex = -1;
+const nobody = -1;
+
+interface V2Node {
+  /** Null for a directory. */
+  readonly value: string | null;
+  readonly created: number;
+  readonly modified: number;
+  /** Which operation gave it its expiry; -1: it never expires. */
+  readonly owner: number;
+}
+
+export interface V2State {
+  /** Of the last change whose index is known. Others than the clients may change the store in between. */
+  readonly index: number;
+  readonly nodes: ReadonlyMap<string, V2Node>;
+  /** Of the nodes: the sum of theirs, so that a change need not look at the others. */
+  readonly hash: number;
+}
+
+export const emptyV2: V2State = { index: 0, nodes: new Map(), hash: 0 };
+
+interface Done {
+  readonly error: 0;
+  readonly nodes: ReadonlyMap<string, V2Node>;
+  readonly hash: number;
+  readonly path: string;
+  readonly node: V2Node | null;
+  readonly before: V2Node | null;
+  /** A compare looked at an index that nobody knows: it may have failed as well. */
+  readonly maybeRefused?: boolean;
+}
+
+type Effect = Done | { readonly error: number };
+
+/** The node, or why there is none. */
+function find(nodes: ReadonlyMap<string, V2Node>, path: string): V2Node | number {
+  if (path === '/') return { value: null, created: 0, modified: 0, owner: nobody };
+  const node = nodes.get(path);
+  if (node !== undefined) return node;
+  return hasFileAbove(nodes, path) ? V2Error.notDirectory : V2Error.keyNotFound;
+}
+
+function hasFileAbove(nodes: ReadonlyMap<string, V2Node>, path: string): boolean {
+  for (let above = parentOf(path); above !== '/'; above = parentOf(above)) {
+    const node = nodes.get(above);
+    if (node !== undefined) return node.value !== null;
+  }
+  return false;
+}
+
+/** What the request does at this index. A get changes nothing. */
+function effectOf({ nodes, hash }: V2State, request: V2Request, index: number, name: string | null): Effect {
+  const path = cleanPath(request.key);
+  switch (request.kind) {
+    case 'get': {
+      const node = find(nodes, path);
+      return typeof node === 'number' ? { error: node } : { error: 0, nodes, hash, path, node, before: null };
+    }
+    case 'set':
+      return make(nodes, hash, path, request, index, true);
+    case 'create':
+      return make(nodes, hash, path, request, index, false);
+    case 'createInOrder':
+      return make(nodes, hash, cleanPath(`${path}/${name}`), request, index, false);
+    case 'update':
+    case 'refresh':
+    case 'compareAndSwap':
+      return change(nodes, hash, path, request, index);
+    case 'delete':
+    case 'compareAndDelete':
+    case 'expire':
+      return remove(nodes, hash, path, request);
+  }
+}
+
+function make(
+  nodes: ReadonlyMap<string, V2Node>,
+  hash: number,
+  path: string,
+  { value = '', dir = false, ttl, owner = nobody }: V2Request,
+  index: number,
+  replaces: boolean,
+): Effect {
+  if (path === '/') return { error: V2Error.readOnly };
+  if (hasFileAbove(nodes, path)) return { error: V2Error.notDirectory };
+  const before = nodes.get(path) ?? null;
+  if (before !== null && !replaces) return { error: V2Error.nodeExists };
+  if (before?.value === null) return { error: V2Error.notFile };
+  const made = new Map(nodes);
+  let sum = hash;
+  for (let above = parentOf(path); above !== '/' && !made.has(above); above = parentOf(above)) {
+    const directory = { value: null, created: index, modified: index, owner: nobody };
+    made.set(above, directory);
+    sum = (sum + hashOf(above, directory)) | 0;
+  }
+  const lasts = ttl === undefined ? nobody : owner;
+  const node: V2Node = { value: dir ? null : value, created: index, modified: index, owner: lasts };
+  made.set(path, node);
+  return { error: 0, nodes: made, hash: replaced(sum, path, before, node), path, node, before };
+}
+
+/** The sum of hashes when a node is another one; null: there was none, or is none. */
+function replaced(sum: number, path: string, before: V2Node | null, after: V2Node | null): number {
+  return (
+    (sum - (before === null ? 0 : hashOf(path, before)) + (after === null ? 0 : hashOf(path, after))) | 0
+  );
+}
+
+function hashOf(path: string, { value, created, modified, owner }: V2Node): number {
+  let hash = hashText(0x811c9dc5, path);
+  hash = value === null ? ~hash : hashText(hash, value);
+  for (const number of [created, modified, owner]) hash = mixed(hash, number);
+  return mixed(hash, hash >>> 13);
+}
+
+function hashText(from: number, text: string): number {
+  let hash = mixed(from, text.length);
+  for (let at = 0; at < text.length; at++) hash = mixed(hash, text.charCodeAt(at));
+  return hash;
+}
+
+/** FNV-1a, word by word. */
+function mixed(hash: number, word: number): number {
+  return Math.imul(hash ^ word, 0x01000193);
+}
+
+function isSameV2(a: V2State, b: V2State): boolean {
+  if (a.index !== b.index || a.nodes.size !== b.nodes.size) return false;
+  for (const [path, node] of a.nodes) {
+    const other = b.nodes.get(path);
+    // Most often they have it from the same operation.
+    if (other !== node && (other === undefined || !isSameNode(node, other))) return false;
+  }
+  return true;
+}
+
+function isSameNode(a: V2Node, b: V2Node): boolean {
+  return a.value === b.value && a.created === b.created && a.modified === b.modified && a.owner === b.owner;
+}
+
+function change(
+  nodes: ReadonlyMap<string, V2Node>,
+  hash: number,
+  path: string,
+  request: V2Request,
+  index: number,
+): Effect {
+  const { kind, value = '', ttl, owner = nobody } = request;
+  if (path === '/') return { error: V2Error.readOnly };
+  const before = find(nodes, path);
+  if (typeof before === 'number') return { error: before };
+  const isDirectory = before.value === null;
+  if (isDirectory && (kind === 'compareAndSwap' || value !== '')) return { error: V2Error.notFile };
+  if (kind === 'compareAndSwap' && !compares(before, request)) return { error: V2Error.testFailed };
+  const lasts = ttl === undefined ? nobody : owner;
+  // A directory keeps its own index; only the answer shows the new one.
+  const changed: V2Node = isDirectory
+    ? { ...before, owner: lasts }
+    : { ...before, value: kind === 'refresh' ? before.value : value, modified: index, owner: lasts };
+  const node = { ...changed, modified: index };
+  const maybeRefused = isUnsure(before, request);
+  const sum = replaced(hash, path, before, changed);
+  return { error: 0, nodes: new Map(nodes).set(path, changed), hash: sum, path, node, before, maybeRefused };
+}
+
+function compares({ value, modified }: V2Node, { prevValue, prevIndex }: V2Request): boolean {
+  const isIndex = prevIndex === undefined || modified === unknownIndex || prevIndex === modified;
+  return isIndex && (prevValue === undefined || prevValue === value);
+}
+
+function isUnsure({ modified }: V2Node, { kind, prevIndex }: V2Request): boolean {
+  const compared = kind === 'compareAndSwap' || kind === 'compareAndDelete';
+  return compared && prevIndex !== undefined && modified === unknownIndex;
+}
+
+function remove(nodes: ReadonlyMap<string, V2Node>, hash: number, path: string, request: V2Request): Effect {
+  const { kind, recursive = false, dir = false, owner } = request;
+  if (path === '/' && kind === 'delete') return { error: V2Error.readOnly };
+  const before = find(nodes, path);
+  if (typeof before === 'number') return { error: before };
+  if (kind === 'expire' && before.owner !== owner) return { error: V2Error.keyNotFound };
+  const below = [...nodes.keys()].filter((each) => each.startsWith(`${path}/`));
+  if (before.value === null && kind !== 'expire') {
+    if (kind === 'compareAndDelete' || (!dir && !recursive)) return { error: V2Error.notFile };
+    if (below.length > 0 && !recursive) return { error: V2Error.directoryNotEmpty };
+  }
+  if (kind === 'compareAndDelete' && !compares(before, request)) return { error: V2Error.testFailed };
+  const left = new Map(nodes);
+  let sum = hash;
+  for (const each of [path, ...below]) {
+    sum = replaced(sum, each, nodes.get(each) ?? null, null);
+    left.delete(each);
+  }
+  return {
+    error: 0,
+    nodes: left,
+    hash: sum,
+    path,
+    node: null,
+    before,
+    maybeRefused: isUnsure(before, request),
+  };
+}
+
+/**
+ * The whole v2 store. Indexes are witnesses: each change has one of its own, larger than all before; there may be gaps, for the members
+ * keep their own affairs in the same store. Of a change without an answer the index is not known, and fits everything.
+ */
+export const v2Model = {
+  initial: emptyV2,
+  part: () => 'the v2 store',
+  step: (state, request, response) => {
+    const isWrite = request.kind !== 'get';
+    const answered = response?.error === null ? response : null;
+    const index = isWrite ? (answered?.node?.modifiedIndex ?? unknownIndex) : state.index;
+    const name = request.kind === 'createInOrder' ? nameOf(request, answered?.node ?? null, index) : null;
+    const effect = effectOf(state, request, index, name);
+    if (effect.error !== 0) {
+      if (response === undefined) return impossible;
+      return response.error === effect.error ? state : impossible;
+    }
+    const done = effect as Done;
+    if (response?.error === V2Error.testFailed && done.maybeRefused === true) return state;
+    if (response !== undefined && (answered === null || !fits(done, answered, request))) return impossible;
+    if (!isWrite) return state;
+    if (index !== unknownIndex && index <= state.index) return impossible;
+    return { index: Math.max(index, state.index), nodes: done.nodes, hash: done.hash };
+  },
+  key: ({ index, hash }) => hash ^ Math.imul(index, 0x9e3779b1),
+  equal: isSameV2,
+  writes: ({ kind }, response) => kind !== 'get' && (response === undefined || response.error === null),
+  describe: (request, response) =>
+    describeInput(request) + (response === undefined ? '' : describeOutput(request, response)),
+  describeState: ({ index, nodes }) =>
+    nodes.size === 0
+      ? 'the store is empty'
+      : `the store at index ${index} holds ${[...nodes].map(([path, { value }]) => (value === null ? path : `${path} = ${JSON.stringify(value)}`)).join(', ')}`,
+} satisfies Model<V2State, V2Request, V2Response>;
+
+function nameOf({ key, owner }: V2Request, node: V2NodeView | null, index: number): string {
+  if (index !== unknownIndex) return nameInOrder(index);
+  const named = node?.key === undefined ? null : cleanPath(node.key);
+  // Without an answer nobody knows its name; a listing may show it by any.
+  return named === null ? `${unknownName}${owner}` : named.slice(cleanPath(key).length + 1);
+}
+
+const unknownName = '?';
+
+/** Where a createInOrder puts its node if nobody knows its name. */
+function namelessPath(directory: string, owner: number): string {
+  return cleanPath(`${directory}/${unknownName}${owner}`);
+}
+
+type Answered = Extract<V2Response, { readonly error: null }>;
+
+function fits(
+  { path, node, before, nodes }: Done,
+  answer: Answered,
+  { kind, recursive }: V2Request,
+): boolean {
+  const isRemoval = node === null;
+  const shown = answer.node;
+  if (shown !== null) {
+    if (shown.key !== undefined && cleanPath(shown.key) !== path) return false;
+    // What was removed is shown without its value, with the index of its removal.
+    if (isRemoval && before !== null && !sameIndex(shown.createdIndex, before.created)) return false;
+    if (!isRemoval && !looksLike(shown, node)) return false;
+    if (kind === 'get' && !listsRightly(shown, path, nodes, recursive === true)) return false;
+  }
+  if (answer.prevNode === null) return true;
+  return before !== null && looksLike(answer.prevNode, before);
+}
+
+function looksLike({ value, dir, createdIndex, modifiedIndex }: V2NodeView, node: V2Node): boolean {
+  return (
+    (dir === undefined || dir === (node.value === null)) &&
+    (value === undefined || value === (node.value ?? '')) &&
+    sameIndex(createdIndex, node.created) &&
+    sameIndex(modifiedIndex, node.modified)
+  );
+}
+
+function sameIndex(shown: number | undefined, is: number): boolean {
+  return shown === undefined || is === unknownIndex || is === 0 || shown === is;
+}
+
+/** A directory shows its children, but not those whose name begins with `_`. */
+function listsRightly(
+  shown: V2NodeView,
+  path: string,
+  nodes: ReadonlyMap<string, V2Node>,
+  deep: boolean,
+): boolean {
+  if (shown.nodes === undefined) return true;
+  const left = new Map<string, V2Node>();
+  for (const [each, node] of nodes) {
+    if (parentOf(each) === path && !each.startsWith('_', each.lastIndexOf('/') + 1)) left.set(each, node);
+  }
+  for (const child of shown.nodes) {
+    const named = child.key === undefined ? '' : cleanPath(child.key);
+    const key = left.has(named) ? named : namelessLike(child, path, left);
+    const node = left.get(key);
+    if (node === undefined || !looksLike(child, node)) return false;
+    if (deep && node.value === null && !listsRightly({ nodes: [], ...child }, key, nodes, true)) return false;
+    left.delete(key);
+  }
+  return left.size === 0;
+}
+
+/** One of those whose name nobody knows, that looks like this child; empty if there is none. */
+function namelessLike(child: V2NodeView, path: string, left: ReadonlyMap<string, V2Node>): string {
+  const prefix = cleanPath(`${path}/${unknownName}`);
+  for (const [key, node] of left) if (key.startsWith(prefix) && looksLike(child, node)) return key;
+  return '';
+}
+
+// --- words
+
+function describeInput({ kind, key, value, prevValue, prevIndex, recursive, stale }: V2Request): string {
+  const parts = [
+    key,
+    ...(value === undefined ? [] : [JSON.stringify(value)]),
+    ...(prevValue === undefined ? [] : [`if ${JSON.stringify(prevValue)}`]),
+    ...(prevIndex === undefined ? [] : [`if index ${prevIndex}`]),
+    ...(recursive === true ? ['recursive'] : []),
+    ...(stale === true ? ['stale'] : []),
+  ];
+  return `${kind}(${parts.join(', ')})`;
+}
+
+function describeOutput({ kind }: V2Request, response: V2Response): string {
+  if (response.error !== null) return `: error ${response.error}`;
+  const { node } = response;
+  const index = node?.modifiedIndex === undefined ? '' : ` of index ${node.modifiedIndex}`;
+  if (kind !== 'get') return index;
+  if (node?.nodes !== undefined) return ` = [${node.nodes.map(({ key }) => key ?? '').join(', ')}]`;
+  return ` = ${JSON.stringify(node?.value ?? '')}${index}`;
+}

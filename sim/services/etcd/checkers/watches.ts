@@ -1,0 +1,608 @@
+/**
+ * What watchers heard, against what etcd promises them (etcd: Watch API guarantees; the same that its robustness suite validates).
+ *
+ * The changes of the order that the store's check found are the truth. Each watch is read once from its first response to its last, beside
+ * the changes that it is to hear of:
+ *
+ *     the store did    put(x, 1) at revision 2, put(x, 2) at 3, put(x, 3) at 4
+ *     a watch heard    put(x, 1) of 2, put(x, 3) of 4        <- broken: reliable, revision 3 is missing
+ *
+ * Without the changes only what a watcher's own responses contradict can be found; the rest is `unknown`.
+ */
+import { type ByteString, emptyByteString, toText } from '../../../../core/base/bytes.ts';
+import { quoted } from './history/call_words.ts';
+import {
+  type EtcdHistory,
+  firstKeyOf,
+  inRange,
+  isOneKey,
+  type Pair,
+  pairBefore,
+  type ReceivedResponse,
+  startRevisionOf,
+  toTheEnd,
+  type WatchEvent,
+  type WatchRecord,
+  type WatchResponse,
+  watchResponseKind,
+} from './history/etcd_history.ts';
+import {
+  countText,
+  type Guarantee,
+  type HistoryCheck,
+  milliseconds,
+  plural,
+  type TimeText,
+} from '../../../checkers/linearizability/report.ts';
+import type { Changes } from './store/changes.ts';
+
+interface WatchReport {
+  readonly verdict: 'passed' | 'violation' | 'unknown';
+  readonly checks: readonly HistoryCheck[];
+  /** Of each watch the first, in the order of the history's watches. */
+  readonly violations: readonly WatchViolation[];
+}
+
+/** These can't be told without knowing all changes. */
+const needChanges: readonly WatchGuarantee[] = ['resumable', 'reliable', 'isCreate', 'prevKv'];
+
+/**
+ * Judges all watches of a history. `changes` are those of the order that the store's check found; without them (null) only
+ * what a watcher's own answers contradict is found, and the rest is `unknown`.
+ */
+export function checkWatches(
+  { watches, operations }: Pick<EtcdHistory, 'watches' | 'operations'>,
+  changes: Changes | null,
+  time: TimeText = milliseconds,
+): WatchReport {
+  let compacted = 0;
+  for (const { input, outcome } of operations) {
+    if (input.kind === 'compact' && outcome.status !== 'fail')
+      compacted = Math.max(compacted, input.compact.revision);
+  }
+  const violations: WatchViolation[] = [];
+  let events = 0;
+  for (const watch of watches) {
+    const reader = new WatchReader(watch, changes, compacted, time);
+    const found = reader.read();
+    events += reader.events;
+    if (found !== null) violations.push(found);
+  }
+  const undecided = changes === null && watches.length > 0;
+  const verdict = violations.length > 0 ? 'violation' : undecided ? 'unknown' : 'passed';
+  const detail = `${plural(events, 'event')} of ${countWatches(watches)}`;
+  const checks = (Object.keys(watchGuarantees) as WatchGuarantee[]).map((guarantee): HistoryCheck => {
+    const broken = violations.filter((each) => each.guarantee === guarantee).length;
+    const unknown = undecided && needChanges.includes(guarantee);
+    const status = broken > 0 ? 'violated' : unknown ? 'unknown' : 'passed';
+    return {
+      ...watchGuarantees[guarantee],
+      status,
+      detail:
+        broken > 0
+          ? `${detail}; broken on ${countText(broken)}`
+          : unknown
+            ? 'the changes of the store are not known'
+            : detail,
+    };
+  });
+  return { verdict, checks, violations };
+}
+
+function countWatches(watches: readonly WatchRecord[]): string {
+  return watches.length === 1 ? '1 watch' : `${countText(watches.length)} watches`;
+}
+
+/** What etcd promises its watchers (etcd: Watch API guarantees; what its robustness suite validates). */
+export const watchGuarantees = {
+  filter: {
+    name: 'watch: filter',
+    guarantee: 'A watcher hears only of keys in its range, and of no kind of change that it filters out.',
+  },
+  notBefore: {
+    name: 'watch: nothing before the start',
+    guarantee: 'A watcher hears of no change before the revision it asked for.',
+  },
+  ordered: { name: 'watch: ordered', guarantee: 'Events come in the order of their revisions.' },
+  unique: { name: 'watch: unique', guarantee: 'No event appears twice on a watch.' },
+  atomic: {
+    name: 'watch: atomic',
+    guarantee: 'The events of one revision come in one response; a watcher never sees a part of a txn.',
+  },
+  bookmarkable: {
+    name: 'watch: bookmarkable',
+    guarantee:
+      'After a progress notification at a revision no event up to it is left to come, and progress never goes back.',
+  },
+  resumable: {
+    name: 'watch: resumable',
+    guarantee: 'The first event is the first change in the range from the requested revision on.',
+  },
+  reliable: {
+    name: 'watch: reliable',
+    guarantee:
+      'No event is lost: what a watcher hears is what the store did, without gaps and without inventions.',
+  },
+  isCreate: {
+    name: 'watch: isCreate',
+    guarantee: 'An event says that it created its key if and only if the key did not exist before.',
+  },
+  prevKv: {
+    name: 'watch: prevKv',
+    guarantee:
+      'The previous pair in an event is the pair right before its revision; it is left out only once compacted.',
+  },
+} as const satisfies Record<string, Guarantee>;
+
+export type WatchGuarantee = keyof typeof watchGuarantees;
+
+/** The first thing a watch heard that it must not have heard, or missed. */
+interface WatchViolation {
+  readonly guarantee: WatchGuarantee;
+  readonly watch: number;
+  readonly sentence: string;
+  readonly lines: readonly string[];
+  readonly atNs: number;
+  /** The revision in question. */
+  readonly revision: number;
+  readonly key: string | null;
+}
+
+const notLooked = -2;
+
+/** Goes through one watch from its first response to its last. */
+class WatchReader {
+  events = 0;
+  private readonly watch: WatchRecord;
+  private readonly changes: Changes | null;
+  /** The highest revision that anybody asked to compact. */
+  private readonly compacted: number;
+  private readonly time: TimeText;
+  /** The range, which is one key if it is `single`. */
+  private readonly from: ByteString;
+  private readonly single: boolean;
+  private readonly noPut: boolean;
+  private readonly noDelete: boolean;
+  private violation: WatchViolation | null = null;
+  private atNs = 0;
+  /** Events below this revision must not come. */
+  private start = 0;
+  private last = 0;
+  private lastResponse: WatchResponse | null = null;
+  /** The keys of the last revision: the first, and if there are more, all in the set. */
+  private lastKey = '';
+  private readonly lastKeys = new Set<string>();
+  private progress = 0;
+  /** The next change due, or for a single key the next of its own changes. */
+  private next = 0;
+  private heard = false;
+  /** False while it is not known from where on the watch is to hear. */
+  private anchored = false;
+  /** Per key of the store: 1 if it is in the range. */
+  private readonly wanted: Uint8Array;
+  /** The changes of a single key; null for a range. */
+  private readonly own: readonly number[] | null;
+  /** The change that is due now, once it was looked up: -1 for none, -2 if it was not. */
+  private dueNow = notLooked;
+  private readonly words: WatchWords;
+
+  constructor(watch: WatchRecord, changes: Changes | null, compacted: number, time: TimeText) {
+    this.watch = watch;
+    this.changes = changes;
+    this.compacted = compacted;
+    this.time = time;
+    this.words = new WatchWords(changes, time);
+    const { range_end, filters = [] } = watch.request;
+    this.from = firstKeyOf(watch.request);
+    this.single = isOneKey(range_end);
+    this.noPut = filters.includes('NOPUT');
+    this.noDelete = filters.includes('NODELETE');
+    this.wanted = Uint8Array.from(changes?.table.keys ?? [], (each) =>
+      inRange(each, this.from, range_end) ? 1 : 0,
+    );
+    const id = changes?.table.find(this.from) ?? -1;
+    this.own = !this.single ? null : id < 0 ? [] : (changes?.ofKey[id] as number[]);
+  }
+
+  read(): WatchViolation | null {
+    const { responses, request } = this.watch;
+    this.start = startRevisionOf(request);
+    // Without a start revision the watch begins behind the revision that its creation was answered with.
+    const first = responses[0]?.response;
+    if (this.start === 0 && first !== undefined && watchResponseKind(first) === 'created')
+      this.start = first.header.revision + 1;
+    this.anchored = this.start > 0;
+    this.seek(this.start);
+    for (const { ns, response } of responses) {
+      this.atNs = ns;
+      const kind = watchResponseKind(response);
+      if (kind === 'progress') this.onProgress(response);
+      else if (kind === 'canceled') this.onCanceled(response);
+      else if (kind === 'events') this.onEvents(response);
+      if (this.violation !== null) break;
+    }
+    if (this.violation === null) this.atEnd();
+    return this.violation;
+  }
+
+  /** No later response shows that the last one was only a part of its revision. */
+  private atEnd(): void {
+    const due = this.due();
+    if (due < 0 || this.changes?.revision[due] !== this.last || this.lastResponse?.fragment === true) return;
+    const what = `it heard of a part of revision ${this.last}, but not of ${this.words.changeText(due)}`;
+    this.fail('atomic', this.last, this.words.keyOf(due), what);
+  }
+
+  private fail(guarantee: WatchGuarantee, revision: number, key: ByteString | null, what: string): void {
+    const { watch, time } = this;
+    const { range_end } = watch.request;
+    const start = startRevisionOf(watch.request);
+    const from = toText(this.from);
+    const end = range_end === undefined || range_end === toTheEnd ? '' : toText(range_end);
+    const range = this.single ? from : `${from}..${end}`;
+    const since = start > 0 ? ` from revision ${start}` : '';
+    const who = watch.client === undefined ? `watch ${watch.id}` : `watch ${watch.id} of ${watch.client}`;
+    this.violation ??= {
+      guarantee,
+      watch: watch.id,
+      sentence: `${who} on ${range}${since}: ${what}, at ${time(this.atNs)}`,
+      lines: this.words.context(this.watch, revision),
+      atNs: this.atNs,
+      revision,
+      key: key === null ? null : toText(key),
+    };
+  }
+
+  // --- responses
+
+  private onProgress({ header: { revision } }: WatchResponse): void {
+    if (revision < this.progress) {
+      this.fail(
+        'bookmarkable',
+        revision,
+        null,
+        `progress went back from revision ${this.progress} to ${revision}`,
+      );
+    }
+    this.progress = Math.max(this.progress, revision);
+    const due = this.due();
+    if (due < 0 || (this.changes?.revision[due] as number) > revision) return;
+    const missing = this.changes?.revision[due] as number;
+    const key = this.words.keyOf(due);
+    const late = this.comesLater(missing, key);
+    // What comes behind its progress is lost only for a client that resumes there; what never comes is lost for all.
+    const rest = late === null ? 'was not' : `came only at ${this.time(late.ns)}`;
+    this.fail(
+      late === null ? 'reliable' : 'bookmarkable',
+      missing,
+      key,
+      `progress was told at revision ${revision}, but ${this.words.changeText(due)} ${rest}`,
+    );
+  }
+
+  /** The later response that holds an event which was due before. Called only for a violation. */
+  private comesLater(revision: number, key: ByteString): ReceivedResponse | null {
+    const isIt = ({ kv }: WatchEvent): boolean => kv.mod_revision === revision && kv.key === key;
+    return this.watch.responses.find(({ response }) => response.events?.some(isIt) === true) ?? null;
+  }
+
+  private onCanceled({ compact_revision: compactRevision }: WatchResponse): void {
+    if (compactRevision === 0) return;
+    const needed = Math.max(this.start, this.last + 1, this.progress + 1);
+    if (needed >= compactRevision) {
+      this.fail(
+        'reliable',
+        compactRevision,
+        null,
+        `cancelled as compacted at revision ${compactRevision}, but it needed nothing below ${needed}`,
+      );
+    } else if (compactRevision > this.compacted) {
+      this.fail(
+        'reliable',
+        compactRevision,
+        null,
+        `cancelled as compacted at revision ${compactRevision}, which nobody asked for`,
+      );
+    }
+  }
+
+  private onEvents(response: WatchResponse): void {
+    for (const event of response.events ?? []) {
+      this.events++;
+      this.onEvent(event, response);
+      if (this.violation !== null) return;
+    }
+    const { revision } = response.header;
+    if (revision < this.last) {
+      this.fail(
+        'ordered',
+        this.last,
+        null,
+        `a response of revision ${revision} holds an event of revision ${this.last}`,
+      );
+    }
+  }
+
+  private onEvent(event: WatchEvent, response: WatchResponse): void {
+    const { key, mod_revision: modRevision } = event.kv;
+    if (!this.isWanted(key)) {
+      return this.fail(
+        'filter',
+        modRevision,
+        key,
+        `it heard of ${eventText(event)}, which is not in its range`,
+      );
+    }
+    if (event.type === 'PUT' ? this.noPut : this.noDelete) {
+      return this.fail(
+        'filter',
+        modRevision,
+        key,
+        `it heard of ${eventText(event)}, which it had filtered out`,
+      );
+    }
+    if (modRevision < this.start) {
+      return this.fail(
+        'notBefore',
+        modRevision,
+        key,
+        `it heard of ${eventText(event)}, before revision ${this.start}`,
+      );
+    }
+    if (modRevision < this.last) {
+      return this.fail(
+        'ordered',
+        modRevision,
+        key,
+        `it heard of ${eventText(event)} after an event of revision ${this.last}`,
+      );
+    }
+    if (modRevision <= this.progress) {
+      return this.fail(
+        'bookmarkable',
+        modRevision,
+        key,
+        `it heard of ${eventText(event)} after progress at revision ${this.progress}`,
+      );
+    }
+    const isNext = modRevision > this.last;
+    if (!isNext && (key === this.lastKey || this.lastKeys.has(key))) {
+      return this.fail('unique', modRevision, key, `it heard of ${eventText(event)} twice`);
+    }
+    if (!isNext && this.lastResponse !== response && this.lastResponse?.fragment !== true) {
+      return this.fail(
+        'atomic',
+        modRevision,
+        key,
+        `it heard of ${eventText(event)} in another response than of the rest of its revision`,
+      );
+    }
+    if (isNext) this.oneKey(key);
+    else this.lastKeys.add(key);
+    this.last = modRevision;
+    this.lastResponse = response;
+    if (this.changes !== null) this.compare(event, this.changes);
+  }
+
+  private oneKey(key: ByteString): void {
+    this.lastKey = key;
+    if (this.lastKeys.size > 0) this.lastKeys.clear();
+  }
+
+  private isWanted(key: ByteString): boolean {
+    if (this.single) return key === this.from;
+    // Nearly always it is what is due, and then nothing has to be looked up.
+    const due = this.due();
+    if (due >= 0 && key === this.words.keyOf(due)) return true;
+    const id = this.changes?.table.find(key) ?? -1;
+    return id >= 0 ? this.wanted[id] === 1 : inRange(key, this.from, this.watch.request.range_end);
+  }
+
+  // --- against the store's changes
+
+  /** Positions in `next`: of all changes, or of one key's. */
+  private seek(revision: number): void {
+    const { changes } = this;
+    if (changes === null) return;
+    this.dueNow = notLooked;
+    const { own } = this;
+    if (own === null) {
+      this.next = changes.firstFrom(revision);
+      return;
+    }
+    while (this.next < own.length && (changes.revision[own[this.next] as number] as number) < revision)
+      this.next++;
+  }
+
+  /** The next change that the watch is to hear of, or -1. */
+  private due(): number {
+    if (this.dueNow === notLooked) this.dueNow = this.lookUp();
+    return this.dueNow;
+  }
+
+  private lookUp(): number {
+    const { changes, own, wanted, noPut, noDelete } = this;
+    if (changes === null || !this.anchored) return -1;
+    const { key, create } = changes;
+    const count = own === null ? changes.count : own.length;
+    for (; this.next < count; this.next++) {
+      const change = own === null ? this.next : (own[this.next] as number);
+      if (own === null && wanted[key[change] as number] === 0) continue;
+      if (create[change] === 0 ? !noDelete : !noPut) return change;
+    }
+    return -1;
+  }
+
+  private compare(event: WatchEvent, changes: Changes): void {
+    const { key, value, mod_revision: modRevision } = event.kv;
+    if (!this.anchored) {
+      this.anchored = true;
+      this.seek(modRevision);
+    }
+    const due = this.due();
+    const wanted: WatchGuarantee = this.heard ? 'reliable' : 'resumable';
+    this.heard = true;
+    if (due < 0)
+      return this.fail(
+        'reliable',
+        modRevision,
+        key,
+        `it heard of ${eventText(event)}, which the store never did`,
+      );
+    const revision = changes.revision[due] as number;
+    if (revision < modRevision) {
+      return this.fail(
+        wanted,
+        revision,
+        this.words.keyOf(due),
+        `it heard of ${eventText(event)}, but not of ${this.words.changeText(due)}`,
+      );
+    }
+    const isPut = changes.create[due] !== 0;
+    const same =
+      key === this.words.keyOf(due) &&
+      (event.type === 'PUT') === isPut &&
+      (!isPut || value === changes.value[due]);
+    if (revision > modRevision || !same) {
+      const instead = revision === modRevision ? `; the store's change is ${this.words.changeText(due)}` : '';
+      return this.fail(
+        'reliable',
+        modRevision,
+        key,
+        `it heard of ${eventText(event)}, which the store never did${instead}`,
+      );
+    }
+    this.details(event, due, changes);
+    this.next++;
+    this.dueNow = notLooked;
+  }
+
+  private details(event: WatchEvent, due: number, changes: Changes): void {
+    const { key, mod_revision: modRevision, create_revision: createRevision, version, lease } = event.kv;
+    const isPut = event.type === 'PUT';
+    if (isPut && version !== undefined && version !== changes.version[due]) {
+      return this.fail(
+        'reliable',
+        modRevision,
+        key,
+        `${eventText(event)} came as version ${version}, but it is version ${changes.version[due]}`,
+      );
+    }
+    if (isPut && lease !== undefined && lease !== changes.lease[due]) {
+      const what = `${eventText(event)} came with lease ${lease}, but it has lease ${changes.lease[due]}`;
+      return this.fail('reliable', modRevision, key, what);
+    }
+    const created = isPut && changes.create[due] === modRevision;
+    const claimed =
+      event.is_create ?? (createRevision === undefined || !isPut ? created : createRevision === modRevision);
+    if (
+      isPut &&
+      (claimed !== created || (createRevision !== undefined && createRevision !== changes.create[due]))
+    ) {
+      const truth = created
+        ? 'the key did not exist before'
+        : `the key exists since revision ${changes.create[due]}`;
+      return this.fail(
+        'isCreate',
+        modRevision,
+        key,
+        `${eventText(event)} came as ${claimed ? 'creating its key' : 'changing a key'}, but ${truth}`,
+      );
+    }
+    const shown = pairBefore(event, this.watch.request.prev_kv);
+    if (shown !== undefined) this.previous(event, due, changes, shown);
+  }
+
+  private previous(event: WatchEvent, due: number, changes: Changes, shown: Pair | null): void {
+    const { key, mod_revision: modRevision } = event.kv;
+    const before = changes.foundKey(due) ? (changes.previous[due] as number) : -1;
+    if (shown === null) {
+      // The store looks the pair up when it sends the event: by then it may be compacted.
+      if (before < 0 || modRevision - 1 < this.compacted) return;
+      return this.fail(
+        'prevKv',
+        modRevision,
+        key,
+        `${eventText(event)} came without the pair before, ${this.words.changeText(before)}`,
+      );
+    }
+    const right =
+      before >= 0 &&
+      shown.value === changes.value[before] &&
+      (shown.mod_revision === undefined || shown.mod_revision === changes.revision[before]) &&
+      (shown.lease === undefined || shown.lease === changes.lease[before]) &&
+      (shown.version === undefined || shown.version === changes.version[before]) &&
+      (shown.create_revision === undefined || shown.create_revision === changes.create[before]);
+    if (right) return;
+    const truth = before < 0 ? 'the key did not exist' : this.words.changeText(before);
+    this.fail(
+      'prevKv',
+      modRevision,
+      key,
+      `${eventText(event)} came with ${quoted(shown.value)} of revision ${shown.mod_revision ?? '?'} as the pair before, but that is ${truth}`,
+    );
+  }
+}
+
+const linesMax = 12;
+/** Revisions before and after the one in question that are shown with it. */
+const around = 2;
+
+/** Words for what watches heard and what the store did. */
+class WatchWords {
+  private readonly changes: Changes | null;
+  private readonly time: TimeText;
+
+  constructor(changes: Changes | null, time: TimeText) {
+    this.changes = changes;
+    this.time = time;
+  }
+
+  keyOf(change: number): ByteString {
+    return this.changes?.table.keys[this.changes.key[change] as number] ?? emptyByteString;
+  }
+
+  /** `put(x, "2") of revision 7` */
+  changeText(change: number): string {
+    const { changes } = this;
+    if (changes === null) return '';
+    const key = toText(this.keyOf(change));
+    const isDelete = changes.create[change] === 0;
+    const what = isDelete ? `delete(${key})` : `put(${key}, ${quoted(changes.value[change] as ByteString)})`;
+    return `${what} of revision ${changes.revision[change]}`;
+  }
+
+  /** What a watch heard around a revision, and what the store did there. */
+  context({ request, responses }: WatchRecord, revision: number): string[] {
+    const near = (at: number): boolean => at >= revision - around && at <= revision + around;
+    const heard: string[] = [];
+    for (const { ns, response } of responses) {
+      const upTo = response.header.revision;
+      if (watchResponseKind(response) === 'progress' && near(upTo)) {
+        heard.push(`  progress at revision ${upTo}, at ${this.time(ns)}`);
+      }
+      for (const event of response.events ?? []) {
+        if (near(event.kv.mod_revision)) heard.push(`  ${eventText(event)}, at ${this.time(ns)}`);
+      }
+    }
+    const { changes } = this;
+    const did: string[] = [];
+    if (changes !== null) {
+      const end = changes.firstFrom(revision + around + 1);
+      for (let at = changes.firstFrom(revision - around); at < end; at++) {
+        if (inRange(this.keyOf(at), firstKeyOf(request), request.range_end))
+          did.push(`  ${this.changeText(at)}`);
+      }
+    }
+    return [
+      ...(heard.length > 0 ? ['It heard:', ...heard.slice(0, linesMax)] : []),
+      ...(did.length > 0 ? ['The store did:', ...did.slice(0, linesMax)] : []),
+    ];
+  }
+}
+
+/** `put(x, "2") of revision 7` */
+function eventText({ type, kv: { key, value, mod_revision } }: WatchEvent): string {
+  const what = type === 'PUT' ? `put(${toText(key)}, ${quoted(value)})` : `delete(${toText(key)})`;
+  return `${what} of revision ${mod_revision}`;
+}

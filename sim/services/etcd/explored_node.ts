@@ -1,0 +1,248 @@
+/**
+ * One raft node with a disk, as the search of everything uses it: core/raft as it is. What was written is on the disk once it is synced, and what
+ * promises it leaves then; a crash loses the rest.
+ *
+ * A node can be copied, so that one state is the start of many; and there are two texts of it. `wholeText` has all on which it rests what the
+ * node does next: nodes with the same one are the same. `nodeText` is shorter, and has the members under other numbers.
+ */
+import { compareStrings, fromBytes } from '../../../core/base/bytes.ts';
+import type { NodeId } from '../../../core/base/ids.ts';
+import type { BugSwitches } from '../../../core/bugs.ts';
+import type { Log, Random } from '../../../core/ports.ts';
+import type { Entry, HardState } from '../../../core/raft/entry.ts';
+import { MemoryStorage } from '../../../core/raft/log.ts';
+import type { Message } from '../../../core/raft/message.ts';
+import { RawNode } from '../../../core/raft/node.ts';
+import type { Ready } from '../../../core/raft/ready.ts';
+
+/** The log begins behind this entry, which every member has. */
+export const firstIndex = 1;
+
+const silent: Log = { enabled: () => false, line: () => undefined };
+/** Nobody's clock ticks here: elections begin when the search says so. */
+const fixed: Random = { below: () => 0 };
+
+export class ExploredNode {
+  readonly id: NodeId;
+  raw: RawNode;
+  /** What a crash leaves. */
+  platter: { hardState: HardState; entries: readonly Entry[] };
+  /** Written, not synced; null if there is nothing. */
+  writing: Pick<Ready, 'hardState' | 'entries' | 'messagesAfterAppend'> | null = null;
+  private storage: MemoryStorage;
+  private readonly voters: readonly NodeId[];
+  private readonly bugs: BugSwitches;
+
+  constructor(id: NodeId, voters: readonly NodeId[], bugs: BugSwitches) {
+    this.id = id;
+    this.voters = voters;
+    this.bugs = bugs;
+    this.platter = { hardState: { term: 1, vote: 0 as NodeId, commit: firstIndex }, entries: [] };
+    [this.storage, this.raw] = this.boot();
+  }
+
+  private boot(): [MemoryStorage, RawNode] {
+    const storage = new MemoryStorage();
+    const confState = {
+      voters: this.voters,
+      learners: [],
+      votersOutgoing: [],
+      learnersNext: [],
+      autoLeave: false,
+    };
+    storage.applySnapshot({ data: new Uint8Array(), metadata: { index: firstIndex, term: 1, confState } });
+    storage.append(this.platter.entries);
+    storage.setHardState(this.platter.hardState);
+    const raw = new RawNode({
+      id: this.id,
+      storage,
+      appliedIndex: firstIndex,
+      electionTicks: 10,
+      heartbeatTicks: 1,
+      // One entry in a message, so that logs can match in part.
+      messageBytesMax: 0,
+      random: fixed,
+      log: silent,
+      bugs: this.bugs,
+    });
+    return [storage, raw];
+  }
+
+  /** Everything on which it rests what the node does next. */
+  wholeText(): string {
+    const { id, raw, platter, writing } = this;
+    return wholeText([id, raw, platter, writing]);
+  }
+
+  /** Takes what the node wants done, as far as it may be done now. Returns what it sends. */
+  work(): Message[] {
+    const sent: Message[] = [];
+    while (this.writing === null && this.raw.hasReady()) {
+      const ready = this.raw.ready();
+      sent.push(...ready.messages);
+      if (ready.hardState !== null) this.storage.setHardState(ready.hardState);
+      this.storage.append(ready.entries);
+      if (!ready.mustSync) {
+        this.persist(ready);
+        sent.push(...ready.messagesAfterAppend);
+        this.raw.advance();
+      } else if (this.bugs.has('respond-before-fsync')) {
+        // What the planted bug does in a member: everybody hears of it first, the disk later.
+        sent.push(...ready.messagesAfterAppend);
+        this.raw.advance();
+        this.writing = { hardState: ready.hardState, entries: ready.entries, messagesAfterAppend: [] };
+      } else this.writing = ready;
+    }
+    return sent;
+  }
+
+  /** The disk has it. Returns what may be sent now. */
+  sync(): Message[] {
+    const { writing } = this;
+    if (writing === null) return [];
+    this.persist(writing);
+    this.writing = null;
+    if (!this.bugs.has('respond-before-fsync')) this.raw.advance();
+    return [...writing.messagesAfterAppend, ...this.work()];
+  }
+
+  private persist({ hardState, entries }: Pick<Ready, 'hardState' | 'entries'>): void {
+    const [first] = entries;
+    const kept =
+      first === undefined
+        ? this.platter.entries
+        : this.platter.entries.filter(({ index }) => index < first.index);
+    this.platter = {
+      hardState: hardState ?? this.platter.hardState,
+      entries: first === undefined ? kept : [...kept, ...entries],
+    };
+  }
+
+  /** Power fails and comes back: what was not synced is lost. */
+  crash(): void {
+    this.writing = null;
+    [this.storage, this.raw] = this.boot();
+  }
+
+  /** Of the log as the node sees it now, what follows the first index. */
+  log(): readonly Entry[] {
+    const { unstable } = this.raw.raft.raftLog;
+    const stable = this.storage.entries(firstIndex + 1, this.storage.lastIndex() + 1, Infinity);
+    const below = Array.isArray(stable)
+      ? (stable as readonly Entry[]).filter(({ index }) => index < unstable.offset)
+      : [];
+    return [...below, ...unstable.entries];
+  }
+}
+
+// --- as text
+
+/** Everything that state holds, as text: what may be equal has the same fields. Not the settings, which never change. */
+export function wholeText(state: unknown): string {
+  if (typeof state === 'function') return '';
+  if (typeof state !== 'object' || state === null) return String(state);
+  if (state instanceof Uint8Array) return `[${state.join()}]`;
+  if (Array.isArray(state) || state instanceof Map || state instanceof Set)
+    return `[${Array.from(state as Iterable<unknown>, wholeText).join()}]`;
+  const fields = state as Record<string, unknown>;
+  let text = '{';
+  for (const key in fields) if (key !== 'settings') text += `${wholeText(fields[key])},`;
+  return `${text}}`;
+}
+
+/** New names of nodes: `names[id]`. */
+export type Names = readonly number[];
+
+/** Timers are left out, for nobody's clock ticks. */
+export function nodeText(node: ExploredNode, names: Names): string {
+  const { raft } = node.raw;
+  const name = (id: NodeId): number => names[id] ?? 0;
+  const byName = (entries: Iterable<readonly [NodeId, string]>): string =>
+    [...entries]
+      .map(([id, text]) => `${name(id)}:${text}`)
+      .sort(compareStrings)
+      .join(' ');
+  const { role } = raft;
+  let detail = '';
+  if (role.kind === 'follower') detail = String(name(role.leader));
+  else if (role.kind !== 'leader')
+    detail = byName([...role.votes].map(([id, granted]) => [id, String(granted)]));
+  else {
+    const progress = [...raft.progress].map(([id, each]): [NodeId, string] => {
+      const { match, next, sentCommit, state, flowPaused, inflights } = each;
+      return [id, `${match} ${next} ${sentCommit} ${state} ${String(flowPaused)} ${inflights.count}`];
+    });
+    detail = byName(progress);
+  }
+  const { committed, applied } = raft.raftLog;
+  const { writing, platter } = node;
+  const pending =
+    writing === null
+      ? ''
+      : `${hardStateText(writing.hardState, name)} ${logText(writing.entries)} ${writing.messagesAfterAppend
+          .map((each) => messageText(each, names))
+          .sort(compareStrings)
+          .join('/')}`;
+  return [
+    `${name(node.id)} ${raft.term} ${name(raft.vote)} ${role.kind} ${detail} ${committed} ${applied}`,
+    logText(node.log()),
+    `${hardStateText(platter.hardState, name)} ${logText(platter.entries)}`,
+    pending,
+  ].join('|');
+}
+
+function hardStateText(state: HardState | null, name: (id: NodeId) => number): string {
+  return state === null ? '-' : `${state.term} ${name(state.vote)} ${state.commit}`;
+}
+
+function logText(entries: readonly Entry[]): string {
+  return entries.map(entryText).join();
+}
+
+export function entryText({ term, data }: Entry): string {
+  return `${term}${data.length === 0 ? '' : `=${fromBytes(data)}`}`;
+}
+
+export function messageText(message: Message, names: Names): string {
+  const { to, from, type, term, ...rest } = message;
+  const parts = Object.entries(rest).map(([key, value]) =>
+    key === 'entries' ? logText(value as readonly Entry[]) : `${key}${String(value)}`,
+  );
+  return `${names[from] ?? 0}>${names[to] ?? 0} ${type} ${term} ${parts.join(' ')}`;
+}
+
+/**
+ * A deep copy of plain state: objects keep their prototypes, what is reached twice is copied once. Functions, byte arrays, what is frozen
+ * and whatever has a `type` (messages, entries: they never change after they were made) are shared.
+ */
+export function cloneState<State>(state: State): State {
+  return cloned(state, new Map()) as State;
+}
+
+function cloned(value: unknown, copies: Map<object, unknown>): unknown {
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array || 'type' in value)
+    return value;
+  if (Object.isFrozen(value)) return value;
+  const known = copies.get(value);
+  if (known !== undefined) return known;
+  if (value instanceof Set) return new Set<unknown>(value);
+  if (value instanceof Map) {
+    const copy = new Map<unknown, unknown>();
+    copies.set(value, copy);
+    for (const [key, item] of value) copy.set(key, cloned(item, copies));
+    return copy;
+  }
+  const copy = shallowCopy(value) as Record<string, unknown>;
+  copies.set(value, copy);
+  for (const key in copy) if (typeof copy[key] === 'object') copy[key] = cloned(copy[key], copies);
+  return copy;
+}
+
+/** Plain objects are spread: so the engine takes the copy for the same kind of object, and the core stays fast. */
+function shallowCopy(value: object): object {
+  if (Array.isArray(value)) return [...(value as unknown[])];
+  const prototype = Object.getPrototypeOf(value) as object | null;
+  return prototype === Object.prototype
+    ? { ...value }
+    : Object.assign(Object.create(prototype) as object, value);
+}

@@ -1,0 +1,84 @@
+/** Members agree in the end: whatever one of them has otherwise is told. */
+import * as fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import type { Member } from '../../core/server/member.ts';
+import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
+import { Cluster } from '../../sim/services/etcd/cluster.ts';
+import { differentHashes, finale, laggingWatchers } from '../../sim/services/etcd/finale.ts';
+import { defaultLinks } from '../../sim/world/network.ts';
+
+function quiet(): Cluster {
+  const cluster = new Cluster({
+    seed: 'agreement',
+    members: 3,
+    clients: 2,
+    links: defaultLinks,
+    bugs: new Set(),
+  });
+  cluster.bootAll();
+  const workload = registers({ ...mixedRegisters, pauseMeanMs: 10 });
+  for (const client of cluster.clients) client.start(workload(client.workloadClient));
+  cluster.run(1_500_000_000);
+  expect(finale(cluster)).toMatchObject({ judged: true, stalled: null, diverged: null });
+  return cluster;
+}
+
+const cluster = quiet();
+
+function told(): string | null {
+  return cluster.disagreement() ?? laggingWatchers(cluster) ?? differentHashes(cluster);
+}
+
+function memberOf(number: number): Member {
+  const member = cluster.processes[number - 1]?.member;
+  if (!member) throw new Error(`n${number} is not running`);
+  return member;
+}
+
+type Field = readonly [object: object, name: string, value: unknown];
+
+/** By what is different on one member. */
+const mutants: Readonly<Record<string, (number: number, by: number) => Field>> = {
+  applied: (number, by) => {
+    const member = memberOf(number);
+    return [member, 'appliedIndex', member.appliedIndex - by];
+  },
+  'has not applied all': (number, by) => {
+    const member = memberOf(number);
+    return [member, 'commitIndex', member.commitIndex + by];
+  },
+  'has another state': (number, by) => {
+    const member = memberOf(number);
+    return [member, 'stateDigest', member.stateDigest + by];
+  },
+  'is not running': (number) => [cluster.processes[number - 1] ?? {}, 'member', null],
+  'did not come to the last revision': (number, by) => {
+    const watches = memberOf(number).state?.watches ?? {};
+    return [watches, by % 2 === 0 ? 'unsyncedCount' : 'victimCount', by];
+  },
+  'two hashes': (number, by) => {
+    const { store } = memberOf(number);
+    if (store === null) throw new Error('it has come up');
+    const { hash, ...rest } = store.hashKv();
+    return [store, 'hashKv', () => ({ ...rest, hash: (hash + by) >>> 0 })];
+  },
+};
+
+describe('members in the end', () => {
+  it.each(Object.keys(mutants))('do not agree, and that is told: %s', (words) => {
+    fc.assert(
+      fc.property(fc.constantFrom(1, 2, 3), fc.integer({ min: 1, max: 1000 }), (number, by) => {
+        expect(told()).toBeNull();
+        const [object, name, value] = mutants[words]?.(number, by) ?? [{}, '', null];
+        const own = Object.getOwnPropertyDescriptor(object, name);
+        Object.defineProperty(object, name, { value, configurable: true, writable: true });
+        const sentence = told();
+        if (own === undefined) Reflect.deleteProperty(object, name);
+        else Object.defineProperty(object, name, own);
+        expect(sentence).toContain(words);
+      }),
+      // Of each invariant so many violations are kept, and hashes are one.
+      { numRuns: 3 },
+    );
+  });
+});

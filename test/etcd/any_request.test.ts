@@ -1,0 +1,62 @@
+import { expect, test } from 'vitest';
+import { rpcs, snapshotRpc, validateRequest, watchRpc } from '../../core/api/rpcs.ts';
+import type { AnySchema } from '../../core/api/schema.ts';
+import { ProtobufReader } from '../../core/base/protobuf.ts';
+import { anyClientRequest, anyRequest, anyV2Request, entryOf } from '../../sim/services/etcd/any_request.ts';
+import { RandomStream } from '../../sim/world/random.ts';
+
+const requests = { ...rpcs, watch: watchRpc, snapshot: snapshotRpc };
+
+/** `message.field` of all fields that a message and those in it have on the wire. */
+function fieldsIn(schema: AnySchema, reader: ProtobufReader, found: Set<string>): void {
+  while (reader.next()) {
+    const field = schema.fields.find(({ number }) => number === reader.field);
+    if (field !== undefined) found.add(`${schema.name}.${field.name}`);
+    if (field?.type.kind === 'message') fieldsIn(field.type.schema(), reader.message(), found);
+    else reader.skip();
+  }
+}
+
+function fieldsOf(schema: AnySchema, all: Set<string> = new Set()): Set<string> {
+  for (const { name, type } of schema.fields) {
+    const known = all.has(`${schema.name}.${name}`);
+    all.add(`${schema.name}.${name}`);
+    if (!known && type.kind === 'message') fieldsOf(type.schema(), all);
+  }
+  return all;
+}
+
+test('every field of every request is drawn; the same seed draws the same', () => {
+  const drawn = new Set<string>();
+  const all = new Set<string>();
+  const random = new RandomStream('1');
+  const again = new RandomStream('1');
+  for (const kind of Object.keys(requests) as (keyof typeof requests)[]) {
+    const schema = requests[kind].request as AnySchema;
+    fieldsOf(schema, all);
+    for (let i = 0; i < 40; i++) {
+      const options = { kinds: [kind], hostilePercent: i % 4 === 0 ? 100 : 0, sizeMax: 50 };
+      const request = anyRequest(random, options);
+      expect(request).toEqual(anyRequest(again, options));
+      fieldsIn(schema, new ProtobufReader(request.bytes), drawn);
+    }
+  }
+  expect([...all].filter((each) => !drawn.has(each))).toEqual([]);
+});
+
+test('friendly requests are let in; hostile ones have what hurts', () => {
+  const random = new RandomStream('2');
+  for (let i = 0; i < 200; i++) expect(validateRequest(anyClientRequest(random))).toBeNull();
+  const hostile = Array.from({ length: 400 }, () => anyRequest(random, { hostilePercent: 100 }));
+  const lowest = '80808080808080808001';
+  expect(hostile.some(({ bytes }) => Buffer.from(bytes).toString('hex').includes(lowest))).toBe(true);
+  expect(hostile.some(({ kind, bytes }) => kind === 'txn' && bytes.length > 20_000)).toBe(true);
+  expect(anyV2Request(random).path.startsWith('/1/')).toBe(true);
+});
+
+test('an entry of the log has the request under its field', () => {
+  const bytes = new Uint8Array([0x0a, 1, 0x61]);
+  const put = { kind: 'put', path: rpcs.put.grpcPath, bytes } as const;
+  expect(entryOf(put, 7)).toEqual(Uint8Array.from([0x22, 3, ...bytes, 0xa2, 6, 2, 8, 7]));
+  expect(entryOf({ ...put, kind: 'status' }, 7)).toBeNull();
+});

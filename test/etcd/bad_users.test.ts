@@ -1,0 +1,93 @@
+import { expect, it } from 'vitest';
+import { forgedMessages } from '../../scenarios/etcd/forged_messages.ts';
+import { fromText } from '../../core/base/bytes.ts';
+import { nodeId } from '../../core/base/ids.ts';
+import { openRun, runScenario } from '../../sim/services/etcd/run.ts';
+import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { withStoredFaults } from '../fault_schedules.ts';
+
+const calm: Scenario = {
+  name: 'bad-users',
+  sentence: 'One of them.',
+  members: 3,
+  clients: 2,
+  durationMs: 3000,
+  *workload() {},
+  *nemesis() {},
+  sometimes: [],
+};
+
+it('a member that nobody knows is not promoted, whoever is asked, whatever its id', () => {
+  const answers: string[] = [];
+  const scenario: Scenario = {
+    ...calm,
+    *workload(client) {
+      if (client.number > 1) return;
+      yield* client.sleep(2000);
+      for (let member = 1; member <= 3; member++) {
+        const request = { kind: 'member_promote', member_promote: { ID: 2n ** 64n - 1n } } as const;
+        const outcome = yield* client.etcd.call(request, { endpoint: nodeId(member) });
+        answers.push(outcome.status === 'ok' ? 'ok' : outcome.message);
+      }
+    },
+  };
+  expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
+  expect(answers).toEqual(Array.from({ length: 3 }, () => 'etcdserver: member not found'));
+});
+
+it('a client that vanished leaves nothing: no lease, no watch', () => {
+  const key = fromText('held');
+  const scenario: Scenario = {
+    ...calm,
+    *workload({ number, etcd }) {
+      if (number === 1) return;
+      yield* etcd.sleep(1500);
+      const granted = yield* etcd.leaseGrant(2, 7n);
+      expect(granted.status).toBe('ok');
+      yield* etcd.keepAlive(7n, 2);
+      yield* etcd.watch({ key });
+      for (;;) yield* etcd.put(key, key, { lease: 7n });
+    },
+    *nemesis(story) {
+      yield* story.sleep(2500);
+      yield* story.until(() => story.vanish(2), 1000);
+    },
+  };
+  const run = openRun({ scenario: { ...scenario, durationMs: 6500 }, seed: '1' });
+  const left = (): readonly number[] => {
+    const states = run.cluster.processes.map(({ member }) => member?.state);
+    return states.map((state) => (state?.watches.syncedCount ?? 0) + (state?.lessor.list().length ?? 0));
+  };
+  run.runUntil(2_600_000_000);
+  expect(Math.max(...left())).toBe(2);
+  run.runUntil(6_500_000_000);
+  expect(left()).toEqual([0, 0, 0]);
+});
+
+it('forged messages find a member that listens to what was said to another', () => {
+  const { verdict } = runScenario(
+    withStoredFaults({
+      scenario: forgedMessages,
+      seed: '1',
+      durationMs: 3000,
+      bugs: ['message-to-another-member'],
+    }),
+  ).info;
+  expect(verdict.passed).toBe(false);
+});
+
+it('a member that is added at an address without a machine is missed by nobody', () => {
+  let answer = '';
+  const scenario: Scenario = {
+    ...calm,
+    member: { strictReconfiguration: false },
+    *workload({ number, etcd }) {
+      if (number > 1) return;
+      yield* etcd.sleep(2000);
+      const peerURLs = [fromText('http://nowhere:1')];
+      answer = (yield* etcd.call({ kind: 'member_add', member_add: { peerURLs } })).status;
+    },
+  };
+  expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
+  expect(answer).toBe('ok');
+});

@@ -1,0 +1,85 @@
+import { describe, expect, it } from 'vitest';
+import { memberLimits } from '../../core/limits.ts';
+import { catalogue } from '../../scenarios/catalogue.ts';
+import { requestOf } from '../../cli/which_run.ts';
+import { checkKnobs, drawKnobs, knobNames, memberSettingsOf } from '../../sim/services/etcd/knobs.ts';
+import { etcd, runScenario } from '../../sim/services/etcd/run.ts';
+import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { StoryError } from '../../sim/faults/story.ts';
+import type { Search } from '../../sim/search/candidates.ts';
+import { shrink } from '../../sim/search/shrink.ts';
+import { decodeRunFile, encodeRunFile } from '../../sim/trace/codec.ts';
+import { RandomStream } from '../../sim/world/random.ts';
+import { red } from '../search/shrink/tiny.ts';
+
+const calmDays = catalogue.find(({ name }) => name === 'calm-days') as Scenario;
+const short = { members: 3, clients: 2, durationMs: 1000 } as const;
+
+describe('knobs', () => {
+  it('are turned in half of the runs, each to any of its values, and never beyond what a file may ask for', () => {
+    const seen = new Map<string, Set<number>>();
+    let turned = 0;
+    for (let seed = 0; seed < 400; seed++) {
+      const drawn = drawKnobs(new RandomStream(String(seed)), { pageBytes: 4096 });
+      checkKnobs(drawn);
+      if (Object.keys(drawn).length > 0) turned++;
+      for (const [name, value] of Object.entries(drawn))
+        seen.set(name, (seen.get(name) ?? new Set()).add(value));
+    }
+    expect(turned / 400).toBeCloseTo(0.5, 0.8);
+    // What a scenario sets is its own.
+    const expected = knobNames.filter((name) => name !== 'pageBytes');
+    expect([...seen.keys()].sort()).toEqual([...expected].sort());
+    for (const drawn of seen.values()) expect(drawn.size).toBeGreaterThanOrEqual(1);
+  });
+
+  it('are there for every bound that a member is given', () => {
+    expect(knobNames).toEqual(expect.arrayContaining(Object.keys(memberLimits)));
+  });
+
+  it('switch checkpoints of leases on by their interval', () => {
+    expect(memberSettingsOf({ leaseCheckpointMs: 1000 }).leaseCheckpoints).toBe(true);
+    expect(memberSettingsOf({ clientTimeoutMs: 300 })).toEqual({});
+  });
+
+  it('stand in the run and replay from there, also where fewer are left than the seed draws', () => {
+    const seed = ['1', '2', '3', '4', '5', '6'].find(
+      (each) => Object.keys(drawKnobs(new RandomStream(`calm-days/${each}/knobs`), {})).length > 0,
+    );
+    const drawn = runScenario({ ...short, scenario: calmDays, seed: seed as string });
+    const [one] = Object.entries(drawn.info.options.knobs ?? {});
+    for (const left of [drawn.info.options.knobs, Object.fromEntries([one as [string, number]]), {}]) {
+      const file = runScenario({
+        ...short,
+        scenario: calmDays,
+        seed: seed as string,
+        ...(left && { knobs: left }),
+      });
+      const { info } = decodeRunFile(encodeRunFile(file));
+      expect(info.options.knobs ?? {}).toEqual(left);
+      expect(runScenario(requestOf(info, 'a.detcd', [])).info.digest).toBe(info.digest);
+    }
+  });
+
+  it('are turned back by the shrinker, but for those that the violation needs', () => {
+    const request = {
+      scenario: red,
+      members: 1,
+      clients: 1,
+      seed: '1',
+      knobs: { snapshotCount: 10, pageBytes: 1024 },
+    };
+    let over = false;
+    const onRun = ({ pass }: Search): void => void (over = pass === 'members');
+    const { after } = shrink(etcd, request, { goOn: () => !over, onRun });
+    expect(after.knobs).toEqual({});
+  });
+
+  it('of a file are refused with a sentence if there are none such', () => {
+    const wrong = (given: Record<string, number>) => () =>
+      runScenario({ scenario: calmDays, seed: '1', knobs: given });
+    expect(wrong({ pages: 1 })).toThrow(/^there is no knob "pages"; there are requestTimeoutMs, /);
+    expect(wrong({ pageBytes: 1 })).toThrow('knob pageBytes: expected one of 1024, 2048, 4096, got 1');
+    expect(wrong({ pageBytes: 1 })).toThrow(StoryError);
+  });
+});

@@ -1,0 +1,47 @@
+import { expect, it } from 'vitest';
+import { capacity, multiraftStories } from '../../scenarios/models/multiraft_stories.ts';
+import { applyCommand, type Range, splitOff } from '../../scenarios/models/percolator.ts';
+import { checkRecorded } from '../../sim/faults/check.ts';
+import { ownSystem } from '../../sim/runtimes/callback/run.ts';
+import { isThorough, runs } from '../runs.ts';
+import { withStoredFaults } from '../fault_schedules.ts';
+
+it.each(multiraftStories)(
+  '$name keeps what it promises; only snapshot isolation shows write skew',
+  (scenario) => {
+    const infos = Array.from(
+      { length: runs(1, 12) },
+      (_, i) => ownSystem.run({ scenario, seed: String(i + 1), durationMs: runs(3000, 12_000) }).info,
+    );
+    // Random faults do not always produce write skew. These do.
+    if (scenario.name === 'multiraft-write-skew')
+      infos.push(ownSystem.run(withStoredFaults({ scenario, seed: '1', durationMs: 3000 })).info);
+    expect(infos.flatMap(({ verdict }) => verdict.violations)).toEqual([]);
+    const lost = infos
+      .flatMap(({ verdict }) => verdict.checks)
+      .find(({ status }) => status === 'not promised');
+    expect(lost?.detail ?? '').toMatch(scenario.name === 'multiraft-write-skew' ? /^G2-item: / : /^$/);
+    // The page opens it, though clients were crashed.
+    for (const info of infos) checkRecorded(info);
+  },
+);
+
+it('the first record of a transaction stays, also through a split', () => {
+  const first: Range = { start: '', end: null, clock: 0, cells: {} };
+  const at = { key: 'k', startTs: 7 };
+  const prewrite = { op: 'prewrite', ...at, primary: 'k', value: 1 } as const;
+  applyCommand(first, prewrite);
+  const range = splitOff(first, 'k');
+  expect(applyCommand(range, { op: 'get', key: 'k', startTs: 8 }).lock?.startTs).toBe(7);
+  applyCommand(range, { op: 'end', ...at, commitTs: 0 });
+  expect(applyCommand(range, prewrite)).toEqual({ conflict: true });
+  expect(applyCommand(range, { op: 'end', ...at, commitTs: 9 })).toEqual({ ts: 0 });
+  expect(applyCommand(range, { op: 'get', key: 'k', startTs: 10 })).toEqual({});
+});
+
+it.runIf(isThorough)('twelve stores write more as many groups than as one, and less in transactions', () => {
+  const [, one = 0, many = 0, inTransactions = 0] = [...capacity.rows(['1'], 12)].flat().map(Number);
+  expect(many).toBeGreaterThan(2 * one);
+  expect(inTransactions).toBeGreaterThan(0);
+  expect(inTransactions).toBeLessThan(many / 2);
+});

@@ -1,0 +1,42 @@
+import { describe, expect, it } from 'vitest';
+import { suspicionMs } from '../../scenarios/models/swim.ts';
+import { swimStories } from '../../scenarios/models/swim_stories.ts';
+import { ownSystem } from '../../sim/runtimes/callback/run.ts';
+import { detcdHere } from '../cli/run_here.ts';
+import { isThorough, runs } from '../runs.ts';
+
+const seeds = Array.from({ length: runs(1, 100) }, (_, i) => String(i + 1));
+
+describe('membership by gossip keeps its promises', () => {
+  it.each(swimStories)('$name', (scenario) => {
+    const reached = new Set<string>();
+    for (const seed of seeds) {
+      const { info } = ownSystem.run({ scenario, seed });
+      expect([seed, ...info.verdict.violations.map(({ sentence }) => sentence)]).toEqual([seed]);
+      for (const each of info.sometimes) if (each.reached) reached.add(each.goal);
+    }
+    expect(reached.size).toBe(scenario.sometimes.length);
+  });
+});
+
+it('a suspicion lasts longer among more machines, and less when others share it', () => {
+  const seconds = [3, 10, 100].map((machines) =>
+    [0, 1, 2].map((shared) => suspicionMs(machines, shared) / 1000),
+  );
+  expect(seconds.map((row) => row.map((each) => Math.round(each)))).toEqual([
+    [4, 4, 4],
+    [24, 11, 4],
+    [48, 23, 8],
+  ]);
+});
+
+it.runIf(isThorough)('detcd compare shows gossip beside leases', () => {
+  const { out } = detcdHere('compare', 'detection', '--seeds', '1', '--machines', '3');
+  const rows = out.split('\n').filter((line) => /^(gossip|etcd)/.test(line));
+  expect(rows).toHaveLength(3);
+  for (const row of rows) expect(row).toMatch(/ 3 +\d+\.\d s +\d+\.\d s +\d of 4 +\d of 4$/);
+});
+
+it('detcd compare says what it can compare', () => {
+  expect(detcdHere('compare', 'detecton').err).toContain('Did you mean detection?');
+});

@@ -1,0 +1,80 @@
+/** Module semantics that bundling must preserve. */
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { bundle } from '../../../sim/runtimes/node/bundler.ts';
+import { project, simulated } from './project.ts';
+
+function logsOf(files: Readonly<Record<string, string>>): string[] {
+  const { said, red } = simulated(files, { machines: { a: { program: 'a.ts' } } });
+  expect(red).toEqual([]);
+  return said;
+}
+
+it('evaluates CommonJS and ES imports in source order', () => {
+  const files = {
+    'a.ts': `import './b.cjs'; import './c.mjs'; import './d.cjs'; console.log('a');`,
+    'b.cjs': `console.log('b');`,
+    'c.mjs': `console.log('é', import.meta.url.split('/').pop());`,
+    'd.cjs': `console.log('d');`,
+  };
+  expect(logsOf(files)).toEqual(['b', 'é c.mjs', 'd', 'a']);
+});
+
+it('loads JSON, computed names and missing optional modules', () => {
+  const files = {
+    'a.ts': `import b from './b.json' with { type: 'json' };
+      import c from './c.json' assert { type: 'json' };
+      const name = String('b');
+      console.log(b.n, c.n, require('./' + name) === b, await import('absent').catch(() => 'absent'));`,
+    'b.json': '{ "n": 1 }',
+    'c.json': '{ "n": 2 }',
+  };
+  expect(logsOf(files)).toEqual(['1 2 true absent']);
+});
+
+it('lazily imports a cycle with top-level await', () => {
+  const files = {
+    'a.ts': `console.log('a'); console.log((await import('./b.ts')).b);`,
+    'b.ts': `import { c } from './c.ts'; export const b = await c;`,
+    'c.ts': `import './b.ts'; console.log('c'); export const c = await 'b';`,
+  };
+  expect(logsOf(files)).toEqual(['a', 'c', 'b']);
+});
+
+it.for([
+  [true, 'undefined'],
+  [false, 'object'],
+] as const)('applies tsconfig.json with experimentalDecorators: %s', ([experimentalDecorators, context]) => {
+  const files = {
+    'tsconfig.json': JSON.stringify({
+      compilerOptions: { experimentalDecorators, paths: { '@/*': ['./*'] } },
+    }),
+    'a.ts': `import '@/b';`,
+    'b.ts': `const log = (target: Function, context?: object) => console.log(target.name, typeof context);
+      @log export class B { url = import.meta.url; }`,
+  };
+  expect(logsOf(files)).toEqual([`B ${context}`]);
+});
+
+it('keeps the project directory out of stack traces', () => {
+  const files = {
+    'a.ts': `import './b.cjs';\nconsole.log(new Error('a').stack);`,
+    'b.cjs': `console.log(new Error('b').stack);`,
+  };
+  const logs = logsOf(files);
+  expect(logs.join()).toContain('a.ts:2:13');
+  expect(logsOf(files)).toEqual(logs);
+});
+
+it('reports the location of a syntax error in an imported module', () => {
+  expect(() => logsOf({ 'a.ts': `import './b.ts';`, 'b.ts': '\nconst = 1;' })).toThrow('b.ts:2:7');
+});
+
+it('keeps detcd external for Node and bundles it for a browser', () => {
+  const source = `export * from 'detcd/scenario'; export * as system from 'detcd/system';`;
+  const file = join(project({ 'a.ts': source }), 'a.ts');
+  expect(bundle({ file, target: 'node' })).toMatchObject({
+    code: expect.stringContaining('from "detcd/system"'),
+  });
+  expect(bundle({ file, target: 'browser' })).toMatchObject({ code: expect.not.stringMatching(/^import /m) });
+});

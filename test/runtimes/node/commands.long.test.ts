@@ -1,0 +1,152 @@
+/** Node programs as a person runs them: the documented test under vitest, and the built command. */
+import { spawn, spawnSync } from 'node:child_process';
+import { on, once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { WebSocket } from 'undici';
+import { expect, it, onTestFinished } from 'vitest';
+import { runSimTest } from '../../../cli/sim_test.ts';
+import { binaryOf, engines } from '../../../tools/engines.mjs';
+import { detcdIn } from '../../cli/run_here.ts';
+import { root } from '../../tidy/sources.ts';
+import { project, simulated } from './project.ts';
+
+const blocks = readFileSync(join(root, 'docs/PROGRAMS.md'), 'utf8').matchAll(
+  /```ts\n\/\/ (\S+)\n([^]*?)```/g,
+);
+const documented = Object.fromEntries([...blocks].map(([, name, text]) => [name, text]));
+const bin = join(root, 'bin/detcd.mjs');
+const limits = { encoding: 'utf8', timeout: 180_000, env: {} } as const;
+const nodes = engines.filter(({ name }) => /node/i.test(name));
+const alone = (program: string) => ({
+  'run.mjs': `export default { machines: { a: { program: '${program}' } }, *story() {} }`,
+});
+
+it('the documented test is red, shrunk and shown', () => {
+  const { stderr } = spawnSync(process.execPath, [join(root, 'node_modules/vitest/vitest.mjs'), 'run'], {
+    cwd: project(documented),
+    ...limits,
+  });
+  expect(stderr).toMatch(
+    /came twice[^]*charged \{ invoice[^]*faults will do[^]*timeline: file:[^]*again: DETCD_SEED=\d/,
+  );
+});
+
+it('the documented file is run, replayed, forked, shrunk and swarmed', () => {
+  const folder = project(documented);
+  const trace = ['out/trace.detcd', '--scenario', 'billing.ts'];
+  expect(detcdIn(folder, 'run', 'billing.ts', '--out', 'out').out).toContain('came twice');
+  expect(detcdIn(folder, 'replay', ...trace).out).toContain('SAME');
+  expect(detcdIn(folder, 'fork', ...trace, '--at', '2s', '--rest', 'nothing').out).toContain('PASSED');
+  expect(detcdIn(folder, 'shrink', ...trace, '--time', '5s').out).toMatch(/pause worker-\d/);
+  expect(detcdIn(folder, 'swarm', 'billing.ts', '--seeds', '2').out).toContain('came twice');
+});
+
+it.for(nodes)('$name gives the same run twice', (engine, { skip }) => {
+  const binary = binaryOf(engine) ?? skip('it could not be installed');
+  const folder = project(documented);
+  const [one, two] = [1, 2].map(() =>
+    JSON.parse(spawnSync(binary, [bin, 'run', 'billing.ts', '--json'], { cwd: folder, ...limits }).stdout),
+  );
+  expect(two.digest).toBe(one.digest);
+  expect(one.summary.operations.ok).toBeGreaterThan(100);
+});
+
+it.for(nodes)('under $name no two machines fetch through one pool', (engine, { skip }) => {
+  const binary = binaryOf(engine) ?? skip('it could not be installed');
+  const folder = project({
+    'a.js': `const pool = () => globalThis[Symbol.for('undici.globalDispatcher.1')];
+        require('assert').equal(pool(), undefined);
+        fetch('http://c').catch(() => require('assert')(pool()));`,
+    'run.mjs': `export default { machines: { a: { program: 'a.js' }, b: { program: 'a.js' } }, absent: ['c:80'], durationMs: 100 }`,
+  });
+  const { status, stdout } = spawnSync(binary, [bin, 'run', 'run.mjs'], { cwd: folder, ...limits });
+  expect(status, stdout).toBe(0);
+});
+
+it('who never yields is told with the line, also in a later thread than the first, and the next run works', () => {
+  for (let thread = 1; thread <= 2; thread++)
+    expect(() => simulated({ 'a.js': 'const end = Date.now() + 5;\nwhile (Date.now() < end);' })).toThrow(
+      /^a \(a\.js:2\) has not yielded/,
+    );
+  expect(simulated({ 'a.js': 'console.log(1)' }).said).toEqual(['1']);
+});
+
+it('a leak is found, with the call that made it', async () => {
+  const folder = project({
+    'a.js': `\nconsole.log(require('crypto').generateKeySync('aes', { length: 128 }).export())`,
+  });
+  const run = runSimTest(
+    'leak',
+    { seeds: 1 },
+    { machines: { a: { program: 'a.js' } } },
+    join(folder, 'a.test.ts'),
+  );
+  await expect(run).rejects.toThrow(
+    /two runs of this seed differ[^]*recorded .*Buffer[^]*crypto\.generateKeySync \(a\.js:2\)/,
+  );
+});
+
+it('nothing of a run stays in memory', () => {
+  // Each process holds a megabyte in every way that Node might keep. The thread has room for 100.
+  const folder = project({
+    'a.js': `const ballast = (globalThis.ballast = new Array(131072).fill(0.5)), use = () => ballast.length, http2 = require('http2');
+      new (require('async_hooks').AsyncLocalStorage)().enterWith(ballast);
+      require('diagnostics_channel').subscribe('mine', use);
+      require('http').createServer(use).listen(80);
+      http2.createServer(use).listen(81);
+      require('http').get('http://a', use);
+      http2.connect('http://a:81').request().on('data', use);
+      fetch('http://a').then(use);
+      setInterval(use, 10);`,
+    'run.mjs': `export default { machines: { a: { program: 'a.js' } }, durationMs: 20, settleMs: 0 }`,
+  });
+  const args = [
+    '--max-old-space-size=100',
+    bin,
+    'swarm',
+    'run.mjs',
+    '--seeds',
+    '300',
+    '--no-canary',
+    '--jobs',
+    '1',
+  ];
+  const { status, stdout } = spawnSync(process.execPath, args, { cwd: folder, ...limits });
+  expect(status, stdout).toBe(0);
+});
+
+it(
+  'a debugger stops in the program, whose source it gets, and the run stays the same',
+  { timeout: 60_000 },
+  async () => {
+    const folder = project({
+      ...alone('a.ts'),
+      'a.ts': 'setTimeout((): void => {\n  debugger;\n  console.log(Date.now());\n}, 10);',
+    });
+    detcdIn(folder, 'run', 'run.mjs', '--out', 'out');
+    const child = spawn(
+      process.execPath,
+      [bin, 'replay', 'out/trace.detcd', '--scenario', 'run.mjs', '--inspect'],
+      { cwd: folder, env: { DETCD_INSPECT: '0' } },
+    );
+    onTestFinished(() => void child.kill('SIGKILL'));
+    const ended = once(child, 'exit');
+    const socket = new WebSocket(/ws:\S+/.exec(String(await once(child.stderr, 'data')))?.[0] ?? '');
+    await once(socket, 'open');
+    for (const method of ['Debugger.enable', 'Runtime.runIfWaitingForDebugger'])
+      socket.send(JSON.stringify({ id: 1, method }));
+    const maps = new Map<string, string>();
+    for await (const [{ data }] of on(socket, 'message')) {
+      const { method, params } = JSON.parse(data);
+      if (method === 'Debugger.scriptParsed') maps.set(params.scriptId, params.sourceMapURL);
+      if (method !== 'Debugger.paused') continue;
+      expect(
+        await (await fetch(maps.get(params.callFrames[0].location.scriptId) ?? '')).json(),
+      ).toMatchObject({ sources: ['a.ts'] });
+      break;
+    }
+    socket.send(JSON.stringify({ id: 2, method: 'Debugger.resume' }));
+    expect(await ended).toEqual([0, null]);
+  },
+);

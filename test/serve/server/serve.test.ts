@@ -1,0 +1,259 @@
+import { readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { Client, credentials } from '@grpc/grpc-js';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import type { SnapshotResponse } from '../../../core/api/maintenance.ts';
+import { type Rpc, rpcs, snapshotRpc } from '../../../core/api/rpcs.ts';
+import { encodeMessage } from '../../../core/api/wire.ts';
+import { fromText } from '../../../core/base/bytes.ts';
+import { unreadBytesMax } from '../../../core/limits.ts';
+import { memberMethods } from '../../../core/serve/endpoints/grpc.ts';
+import { type Call, methodOf } from '../../../core/serve/endpoints/grpc_server.ts';
+import * as lockMessages from '../../../core/serve/endpoints/lock.ts';
+import { UnreadResponses } from '../../../core/serve/host/responses.ts';
+import type { LeaseId } from '../../../core/store/mvcc/revision.ts';
+import { GrpcSession } from '../../etcd_grpc.ts';
+import { scratchDirectory } from '../../etcd_process.ts';
+import { DetcdHere } from './detcd_here.ts';
+import { freePort } from '../../free_port.ts';
+
+function call<Request, Response>(
+  client: Client,
+  rpc: Pick<Rpc<Request, Response>, 'grpcPath' | 'request' | 'response'>,
+  request: Request,
+): Promise<Response> {
+  const { path, requestSerialize, responseDeserialize } = methodOf(rpc, 'unary');
+  return new Promise((resolve, reject) => {
+    client.makeUnaryRequest(path, requestSerialize, responseDeserialize, request, (error, answer) => {
+      if (error === null && answer !== undefined) resolve(answer);
+      else reject(error ?? new Error('no answer'));
+    });
+  });
+}
+
+const raw = (bytes: Buffer): Buffer => bytes;
+
+describe('a served member', () => {
+  let detcd: DetcdHere;
+  let client: Client;
+  let figures = '';
+
+  beforeAll(async () => {
+    figures = `http://127.0.0.1:${await freePort()}`;
+    const args = ['--enable-v2', '--election-timeout=500', `--listen-metrics-urls=${figures}`];
+    detcd = await DetcdHere.start({ args });
+    client = new Client(detcd.url.replace('http://', ''), credentials.createInsecure());
+  });
+  afterAll(async () => {
+    client.close();
+    await detcd.end();
+  });
+
+  it('answers gRPC, JSON and the v2 API on one port', async () => {
+    await call(client, rpcs.put, { key: fromText('a'), value: fromText('1') });
+    const found = await fetch(`${detcd.url}/v3/kv/range`, { method: 'POST', body: '{"key":"YQ=="}' });
+    expect(await found.json()).toMatchObject({ kvs: [{ key: 'YQ==', value: 'MQ==' }] });
+    const made = await fetch(`${detcd.url}/v2/keys/k?value=v`, { method: 'PUT' });
+    expect([made.status, made.headers.get('x-etcd-index')]).toEqual([201, '4']);
+    expect(await (await fetch(`${detcd.url}/health`)).text()).toBe('{"health":"true"}');
+    expect(await (await fetch(`${detcd.url}/metrics`)).text()).toMatch(/^etcd_server_has_leader 1$/m);
+  });
+
+  it('keeps zeros behind the end of its log', async () => {
+    await call(client, rpcs.put, { key: fromText('a'), value: fromText('1') });
+    const log = readFileSync(`${detcd.directory}/member/wal/0000000000000000-0000000000000000.wal`);
+    expect(log.subarray(-100_000).equals(Buffer.alloc(100_000))).toBe(true);
+  });
+
+  it('tells how it does, and nothing else, on the addresses of --listen-metrics-urls', async () => {
+    expect(await (await fetch(`${figures}/health`)).text()).toBe('{"health":"true"}');
+    expect(await (await fetch(`${figures}/metrics`)).text()).toMatch(/^etcd_server_has_leader 1$/m);
+    const asked = await fetch(`${figures}/v3/kv/range`, { method: 'POST', body: '{"key":"YQ=="}' });
+    expect(asked.status).toBe(404);
+  });
+
+  it('takes a first request that is larger than what a client may send at once', async () => {
+    const session = new GrpcSession(detcd.url);
+    const body = encodeMessage(rpcs.put.request, {
+      key: fromText('large'),
+      value: fromText('v'.repeat(500_000)),
+    });
+    expect(await session.call('etcdserverpb.KV/Put', body)).toMatchObject({ status: 0 });
+    session.close();
+  });
+
+  it('lets the answers of one sync leave in several turns', async () => {
+    const put = { key: fromText('a'), value: fromText('1') };
+    let [given, givenAfterTurn] = [0, 0];
+    const answers = Array.from({ length: 200 }, async () => {
+      await detcd.served.host.request({ kind: 'put', put }, undefined);
+      if (given++ === 100) setImmediate(() => (givenAfterTurn = given));
+    });
+    // With a clock that stands still, none has waited too long.
+    const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now());
+    await Promise.all(answers).finally(() => clock.mockRestore());
+    expect(givenAfterTurn).toBeGreaterThan(100);
+    expect(givenAfterTurn).toBeLessThan(110);
+  });
+
+  it('tells errors with etcd’s codes and texts', async () => {
+    const wrong = call(client, rpcs.lease_revoke, { ID: 7n as LeaseId });
+    await expect(wrong).rejects.toMatchObject({ code: 5, details: 'etcdserver: requested lease not found' });
+  });
+
+  it('sends its database in pieces, and its checksum at the end', async () => {
+    const { path, requestSerialize, responseDeserialize } = methodOf(snapshotRpc, 'serverStream');
+    const stream = client.makeServerStreamRequest(path, requestSerialize, responseDeserialize, {});
+    const pieces: SnapshotResponse[] = [];
+    for await (const piece of stream) pieces.push(piece as SnapshotResponse);
+    const last = pieces.pop();
+    expect(last?.blob).toHaveLength(32);
+    const bytes = pieces.reduce((sum, { blob }) => sum + blob.length, 0);
+    expect(pieces[0]?.remaining_bytes).toBe(bytes - (pieces[0]?.blob.length ?? 0));
+    expect(bytes % 4096).toBe(0);
+  });
+
+  it('locks for its clients: the second waits for the first', async () => {
+    const lock = {
+      grpcPath: '/v3lockpb.Lock/Lock',
+      request: lockMessages.lockRequest,
+      response: lockMessages.lockResponse,
+    };
+    const unlock = {
+      grpcPath: '/v3lockpb.Lock/Unlock',
+      request: lockMessages.unlockRequest,
+      response: lockMessages.unlockResponse,
+    };
+    const leases = await Promise.all([1, 2].map(() => call(client, rpcs.lease_grant, { TTL: 60 })));
+    const [one, two] = leases.map(({ ID }) => ID);
+    const name = fromText('l');
+    const first = await call(client, lock, { name, lease: one ?? 0n });
+    let isSecond = false;
+    const second = call(client, lock, { name, lease: two ?? 0n }).then((answer) => {
+      isSecond = true;
+      return answer;
+    });
+    await new Promise((resolve) => setTimeout(resolve, 30));
+    expect(isSecond).toBe(false);
+    await call(client, unlock, { key: first.key });
+    expect((await second).key).toBe(`l/${(two ?? 0n).toString(16)}`);
+    await expect(call(client, lock, { name, lease: 99n })).rejects.toMatchObject({
+      details: 'etcdserver: requested lease not found',
+    });
+  });
+
+  it('tells its health, and what services it has', async () => {
+    const health = await new Promise((resolve, reject) => {
+      client.makeUnaryRequest('/grpc.health.v1.Health/Check', raw, raw, Buffer.alloc(0), (error, answer) =>
+        error === null ? resolve(answer?.toString('hex')) : reject(error),
+      );
+    });
+    // Field 1, SERVING.
+    expect(health).toBe('0801');
+    const named = (name: string): Buffer => Buffer.from(`\n${String.fromCharCode(name.length)}${name}`);
+    const other = new Promise((resolve) => {
+      client.makeUnaryRequest('/grpc.health.v1.Health/Check', raw, raw, named('other'), resolve);
+    });
+    expect(await other).toMatchObject({ code: 5 });
+    const watched = client.makeServerStreamRequest(
+      '/grpc.health.v1.Health/Watch',
+      raw,
+      raw,
+      named('etcdserverpb.KV'),
+    );
+    expect(await new Promise((resolve) => watched.once('data', resolve))).toEqual(Buffer.from('0801', 'hex'));
+    watched.on('error', () => undefined).cancel();
+    const stream = client.makeBidiStreamRequest(
+      '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo',
+      raw,
+      raw,
+    );
+    // Field 7: list the services.
+    stream.write(Buffer.from('3a0161', 'hex'));
+    const listed = await new Promise<string>((resolve) =>
+      stream.once('data', (answer: Buffer) => resolve(answer.toString('latin1'))),
+    );
+    stream.cancel();
+    stream.on('error', () => undefined);
+    for (const service of ['etcdserverpb.KV', 'etcdserverpb.Maintenance', 'v3electionpb.Election']) {
+      expect(listed).toContain(service);
+    }
+  });
+});
+
+describe('an entry that can not be applied', () => {
+  /** Puts bytes that are no request into the log, as only a fault or a foreign member does. */
+  function proposeGarbage({ served: { host } }: DetcdHere): void {
+    const { running } = host.member as unknown as { running: { node: { propose(data: Uint8Array): void } } };
+    running.node.propose(Uint8Array.of(0x12, 0xff));
+    void host.request({ kind: 'put', put: { key: fromText('a') } }, undefined);
+  }
+
+  it('ends the member with a sentence that names it, and can be passed over, as no other can', async () => {
+    const root = scratchDirectory();
+    const directory = join(root, 'data');
+    const start = (...args: string[]): Promise<DetcdHere> =>
+      DetcdHere.start({ directory, args: ['--heartbeat-interval=10', '--election-timeout=50', ...args] });
+    const over = async ({ served }: DetcdHere): Promise<void> => {
+      while (!served.host.isOver) await new Promise((resolve) => setTimeout(resolve, 1));
+    };
+    /** What it says as it ends: some are ready before they come to the entry. */
+    const endOf = async (...args: string[]): Promise<string> => {
+      try {
+        const member = await start(...args);
+        await over(member);
+        await member.stop();
+        return member.lines.join('\n');
+      } catch (error) {
+        return String(error);
+      }
+    };
+    try {
+      const first = await start();
+      proposeGarbage(first);
+      await over(first);
+      const [, index = '', text = ''] = /^failed: entry (\d+) (.*)$/m.exec(first.lines.join('\n')) ?? [];
+      expect(text).toMatch(/^of term \d+ \(v2 request\) can't be applied: .*--skip-entry=\d+ \(docs/);
+      await first.stop();
+      expect(await endOf()).toContain(`entry ${index} of term`);
+      expect(await endOf('--skip-entry=3')).toContain(`the one over which it ended is ${index}`);
+      for (const args of [[`--skip-entry=${index}`], []]) {
+        const next = await start(...args);
+        await expect.poll(() => next.lines.join('')).toContain(`entry ${index} of term`);
+        await expect.poll(() => next.served.host.state?.store.currentRevision).toBe(2);
+        await next.stop();
+      }
+    } finally {
+      rmSync(root, { recursive: true, force: true });
+    }
+  });
+});
+
+describe('a client that does not read its answers', () => {
+  it('gets no more lists than there is room for', () => {
+    const kv = { key: 'k', value: 'v'.repeat(unreadBytesMax / 1024) };
+    const kvs = Array.from({ length: 1000 }, () => kv);
+    const host = {
+      unread: new UnreadResponses(),
+      call: (_request: unknown, _token: unknown, answer: (response: unknown) => void) =>
+        answer({ kind: 'range', range: { kvs } }),
+    };
+    const methods = memberMethods(host as never, { ofCall: () => undefined } as never, undefined as never);
+    const range = methods.find(({ definition }) => definition.path === rpcs.range.grpcPath);
+    const [socket, told] = [{}, [] as string[]];
+    for (let i = 0; i < 4; i++) {
+      const asking = {
+        socket,
+        headers: {},
+        isOpen: true,
+        answer: () => told.push('answer'),
+        end: ({ message }: Error) => told.push(message),
+        whenFlushed: () => undefined,
+      } as unknown as Call;
+      range?.begin(asking);
+      asking.onRequest({ key: 'k' });
+    }
+    const refused = 'etcdserver: too many requests';
+    expect(told).toEqual(['answer', 'answer', refused, refused]);
+  });
+});
