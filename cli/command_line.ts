@@ -2,17 +2,22 @@
  * The table of commands, and one command line from its words to the exit code. Commands are loaded when they are named: most of them bring
  * the simulator.
  */
-import { printError } from '../core/serve/host/printing.ts';
+import { CommanderError } from 'commander';
+import { printError, printOut } from '../core/serve/host/printing.ts';
 import { version } from '../core/version.ts';
-import { type Command, print } from './command.ts';
-import { brokenBy, exitCodes, hintFor, UsageError } from '../sim/api/errors.ts';
+import { brokenBy, exitCodes } from '../sim/api/errors.ts';
+import { UsageError } from '../sim/base/usage_error.ts';
+import { CliCommand, type ExitCode } from './shared/command.ts';
+
+/** Adds a command's arguments, flags and handler. */
+type Definition = (command: CliCommand) => void;
 
 interface CommandEntry {
   readonly name: string;
   /** One line for `detcd --help`. */
   readonly summary: string;
   /** Most commands bring the simulator, which takes longer to load than many take to answer. */
-  readonly load: () => Promise<Command>;
+  readonly load: () => Promise<Definition>;
 }
 
 /** In the order in which `detcd --help` shows them. */
@@ -20,170 +25,158 @@ export const commands: readonly CommandEntry[] = [
   {
     name: 'list',
     summary: 'show the catalogue of scenarios',
-    load: async () => (await import('./list.ts')).list,
+    load: async () => (await import('./commands/list.ts')).defineList,
   },
   {
     name: 'run',
     summary: 'run a scenario, judge it, write its trace and timeline',
-    load: async () => (await import('./run.ts')).run,
+    load: async () => (await import('./commands/run.ts')).defineRun,
   },
   {
     name: 'view',
     summary: 'open the page: lessons, a live cluster, a trace, or a system of your own',
-    load: async () => (await import('./view.ts')).view,
+    load: async () => (await import('./commands/view.ts')).defineView,
   },
   {
     name: 'replay',
     summary: 'run a trace file again and compare',
-    load: async () => (await import('./replay.ts')).replay,
+    load: async () => (await import('./commands/replay.ts')).defineReplay,
   },
   {
     name: 'shrink',
     summary: 'make a failing run smaller while its violation stays',
-    load: async () => (await import('./shrink.ts')).shrinkCommand,
+    load: async () => (await import('./commands/shrink.ts')).defineShrink,
   },
   {
     name: 'fork',
     summary: 'continue a run from any virtual time under other faults',
-    load: async () => (await import('./fork.ts')).forkCommand,
+    load: async () => (await import('./commands/fork.ts')).defineFork,
   },
   {
     name: 'explore',
     summary: 'search beyond chance: every order of events in a small cluster, or runs that reach new states',
-    load: async () => (await import('./explore.ts')).exploreCommand,
+    load: async () => (await import('./commands/explore.ts')).defineExplore,
   },
   {
     name: 'swarm',
     summary: 'run many seeds on all cores, group the failures',
-    load: async () => (await import('./swarm.ts')).swarm,
+    load: async () => (await import('./commands/swarm.ts')).defineSwarm,
   },
   {
     name: 'report',
     summary: "turn a swarm's results into a table or a page",
-    load: async () => (await import('./swarm.ts')).reportSwarm,
+    load: async () => (await import('./commands/swarm.ts')).defineReport,
   },
   {
     name: 'fleet',
     summary: 'run seeds around the clock on many machines, over Postgres',
-    load: async () => (await import('./fleet.ts')).fleet,
+    load: async () => (await import('./commands/fleet.ts')).defineFleet,
   },
   {
     name: 'bugs',
     summary: 'show, reproduce and hunt the planted bugs',
-    load: async () => (await import('./bugs.ts')).bugs,
+    load: async () => (await import('./commands/bugs.ts')).defineBugs,
   },
   {
     name: 'compare',
     summary: 'put the same trouble to several systems, and show a table',
-    load: async () => (await import('./compare.ts')).compare,
+    load: async () => (await import('./commands/compare.ts')).defineCompare,
   },
   {
     name: 'diff',
     summary: 'find the first event in which two runs differ',
-    load: async () => (await import('./diff.ts')).diff,
+    load: async () => (await import('./commands/diff.ts')).defineDiff,
   },
   {
     name: 'convert',
     summary: 'write a trace in another format: JSON lines, for Perfetto, or as a page',
-    load: async () => (await import('./convert.ts')).convert,
+    load: async () => (await import('./commands/convert.ts')).defineConvert,
   },
   {
     name: 'check',
     summary: 'judge recorded histories, or check that a scenario replays exactly',
-    load: async () => (await import('./check.ts')).check,
+    load: async () => (await import('./commands/check.ts')).defineCheck,
   },
   {
     name: 'dump-logs',
     summary: "print a member directory's log: ours or a real etcd's",
-    load: async () => (await import('./dump_logs.ts')).dumpLogs,
+    load: async () => (await import('./commands/dump_logs.ts')).defineDumpLogs,
   },
   {
     name: 'dump-db',
     summary: "print a member's database or one of its buckets: ours or a real etcd's",
-    load: async () => (await import('./dump_db.ts')).dumpDatabase,
+    load: async () => (await import('./commands/dump_db.ts')).defineDumpDb,
   },
   {
     name: 'export',
     summary: "write a simulated member's directory as it was at a virtual time",
-    load: async () => (await import('./export.ts')).exportMember,
+    load: async () => (await import('./commands/export.ts')).defineExport,
   },
   {
     name: 'import',
     summary: "run a scenario on real members' directories: ours or a real etcd's",
-    load: async () => (await import('./import.ts')).importDirectory,
+    load: async () => (await import('./commands/import.ts')).defineImport,
   },
   {
     name: 'serve',
     summary: 'run a member for real: gRPC and HTTP clients, on the real clock and disk',
-    load: async () => (await import('./serve.ts')).serve,
+    load: async () => (await import('./commands/serve.ts')).defineServe,
   },
   {
     name: 'ctl',
     summary: "ask and command members, detcd's or etcd's own, in etcdctl's words",
-    load: async () => (await import('./serve.ts')).ctl,
+    load: async () => (await import('./commands/serve.ts')).defineCtl,
   },
 ];
 
-const nameWidth = Math.max(...commands.map(({ name }) => name.length));
-
-const help = `detcd ${version}: a deterministic simulator that runs a real etcd-like core through seeded chaos
-
-usage: detcd COMMAND [options]
-
-${commands.map(({ name, summary }) => `  ${name.padEnd(nameWidth)}  ${summary}`).join('\n')}
-
-\`detcd COMMAND --help\` tells more. Try: detcd run leader-isolated --seed 7`;
-
-/** The command that a command line names; an exit code if it names none, and what there was to say is said. */
-export function commandNamed(name: string | undefined): CommandEntry | number {
-  if (name === undefined || name === '--help' || name === '-h' || name === 'help') {
-    print(help);
-    return name === undefined ? exitCodes.usage : exitCodes.passed;
-  }
-  if (name === '--version') {
-    print(version);
-    return exitCodes.passed;
-  }
-  const command = commands.find((candidate) => candidate.name === name);
-  if (command !== undefined) return command;
-  const names = commands.map((candidate) => candidate.name);
-  const hint = hintFor(name, names, `Commands: ${names.join(', ')}.`);
-  return tellMistake(
-    new UsageError(`detcd: there is no command "${name}". ${hint} \`detcd --help\` tells more.`),
-  );
+/** Runs one command line and returns the exit code. */
+export async function runCommandLine(args: readonly string[]): Promise<number> {
+  const entry = commands.find(({ name }) => name === args[args[0] === 'help' ? 1 : 0]);
+  return runLoaded(args, entry === undefined ? {} : { [entry.name]: await entry.load() });
 }
 
-/** Runs a command and returns the exit code. A person's mistake is told in a sentence on stderr. */
-export function runCommand(command: Command, args: readonly string[]): number | Promise<number> {
-  if (command.tellsHelp !== true && (args.includes('--help') || args.includes('-h'))) {
-    print(command.help);
-    return exitCodes.passed;
+/** The same, given the definition of at least the command that `args` names. */
+export function runLoaded(
+  args: readonly string[],
+  definitions: Readonly<Record<string, Definition>>,
+): ExitCode {
+  const program = new CliCommand('detcd')
+    .description(`detcd ${version}: a deterministic simulator for distributed systems`)
+    .version(version, '--version')
+    .enablePositionalOptions()
+    .exitOverride()
+    .configureOutput({
+      writeOut: printOut,
+      writeErr: printError,
+      // A misplaced or misspelt --db would otherwise echo the database's password.
+      outputError: (text) => printError(text.replace(/:\/\/.*'/, "://...'")),
+    })
+    .showHelpAfterError('`detcd --help` lists the commands.')
+    .addHelpText('after', '\nTry: detcd run leader-isolated --seed 7');
+  for (const { name, summary } of commands) {
+    const command = program
+      .command(name)
+      .summary(summary)
+      .showHelpAfterError(`\`detcd ${name} --help\` shows the usage.`);
+    definitions[name]?.(command);
   }
   try {
-    const code = command.run(args);
-    return typeof code === 'number' ? code : code.catch(tellMistake);
+    const code = program.execute(args);
+    return typeof code === 'number' ? code : code.catch(reportError);
   } catch (error) {
-    return tellMistake(error);
+    return reportError(error);
   }
 }
 
-/** Runs one command line and returns the exit code. */
-export async function runCommandLine([name, ...args]: readonly string[]): Promise<number> {
-  const entry = commandNamed(name);
-  return typeof entry === 'number' ? entry : runCommand(await entry.load(), args);
-}
-
-function tellMistake(error: unknown): number {
+/** Prints a usage error without its stack and returns the exit code. Rethrows our own bugs. */
+function reportError(error: unknown): number {
+  // Commander has printed the error or the help already.
+  if (error instanceof CommanderError) return error.exitCode === 0 ? exitCodes.passed : exitCodes.usage;
   if (!(error instanceof Error)) throw error;
-  const said = isMistake(error) ? error.message : brokenBy(error);
-  if (said === null) throw error;
-  printError(`${said}\n`);
+  // By name, because a scenario's file may import another copy of detcd.
+  const message =
+    error instanceof UsageError || error.name === 'UsageError' ? error.message : brokenBy(error);
+  if (message === null) throw error;
+  printError(`${message}\n`);
   return exitCodes.usage;
-}
-
-/** Of what was asked of the simulator. Known by their names: their modules would bring it. */
-const mistakes = ['InterventionError', 'StoryError', 'ProgramsError'];
-
-function isMistake(error: Error): boolean {
-  return error instanceof UsageError || mistakes.includes(error.name);
 }

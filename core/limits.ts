@@ -222,6 +222,7 @@ export const formFieldsMax = 1000;
 /** Bounds of what a person may ask a simulation for. */
 export const membersMax = 51;
 export const clientsMax = 200;
+export const machinesMax = 250;
 export const durationMsMax = 24 * 60 * 60 * 1000;
 
 /** What a packed file of strangers may unpack to: so many times its size, and this much in any case. Traces come to 4 times theirs, histories to 10. */

@@ -1,30 +1,12 @@
-/** What the author of a scenario needs, as `detcd/scenario`: its types, workloads, byte strings, and the recipes of docs/RECIPES.md. */
-import { Barrier, DoubleBarrier } from '../core/client/recipes/barrier.ts';
-import { Election, LeaderObserver } from '../core/client/recipes/election.ts';
-import * as follow from '../core/client/recipes/follow.ts';
-import { ConfigFollower, Follower, SelfMetadata, ServiceView } from '../core/client/recipes/follow.ts';
-import { FencedRegister, Mutex } from '../core/client/recipes/lock.ts';
-import { Mirror } from '../core/client/recipes/mirror.ts';
-import { PriorityQueue, Queue } from '../core/client/recipes/queue.ts';
-import { openSession as open, Session } from '../core/client/recipes/session.ts';
-import * as stm from '../core/client/recipes/stm.ts';
-import { script } from '../sim/world/script.ts';
-
+/** `detcd/scenario`: etcd's catalogue, workloads, byte strings, and the recipes of docs/RECIPES.md. */
 export type {
   CallResult,
   MemberSettings,
   RunFacts,
-  Scenario,
-  SometimesGoal,
   Workload,
   WorkloadClient,
 } from '../sim/services/etcd/scenario.ts';
-export type { ClientNote, Observed, ScenarioCheck } from '../sim/run/scenario.ts';
-export type { Story } from '../sim/faults/story.ts';
-export type { RandomStream } from '../sim/world/random.ts';
-export type { Script } from '../sim/world/script.ts';
-export type { LinkParameters } from '../sim/world/network.ts';
-export type { CrashMode, DiskFaultSettings } from '../sim/world/disk/faults.ts';
+export type { EtcdScenario } from '../sim/services/etcd/service.ts';
 export { catalogue, findScenario } from './catalogue.ts';
 export { type RegistersOptions, mixedRegisters, registers } from './workloads/registers.ts';
 export { type KeyChoice, uniformKeys } from './workloads/traffic.ts';
@@ -60,40 +42,4 @@ export type { Attempt } from '../core/client/recipes/attempt.ts';
 export { ownedBy, type Ownership } from '../core/client/recipes/lock.ts';
 export { withNamespace } from '../core/client/recipes/namespace.ts';
 export type { Isolation, Transaction } from '../core/client/recipes/stm.ts';
-export { Barrier, ConfigFollower, DoubleBarrier, Election, FencedRegister, Follower, LeaderObserver };
-export { Mirror, Mutex, PriorityQueue, Queue, script, SelfMetadata, ServiceView, Session };
-
-/** Grants a lease and begins to renew it. */
-export const openSession = script(open, 'openSession');
-/** Writes a version of a configuration, for `ConfigFollower`. */
-export const publish = script(follow.publish, 'publish');
-/** Puts an instance on a service's list, for as long as its session lives. */
-export const register = script(follow.register, 'register');
-/** Takes it off. */
-export const unregister = script(follow.unregister, 'unregister');
-/** Runs a transaction, again if what it read has changed. */
-export const transact = script(stm.transact, 'transact');
-
-// The methods of recipes tell a forgotten `yield*`, too. Done here and in place: core knows no scenarios, the classes stay themselves, and a
-// process that runs only the catalogue never loads this.
-for (const { prototype } of [
-  Barrier,
-  ConfigFollower,
-  DoubleBarrier,
-  Election,
-  FencedRegister,
-  Follower,
-  LeaderObserver,
-  Mirror,
-  Mutex,
-  PriorityQueue,
-  Queue,
-  SelfMetadata,
-  ServiceView,
-  Session,
-]) {
-  for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors<object>(prototype))) {
-    if (name !== 'constructor' && typeof value === 'function')
-      Reflect.set(prototype, name, script(value, name));
-  }
-}
+export * from '../sim/services/etcd/recipes.ts';

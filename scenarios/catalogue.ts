@@ -1,4 +1,4 @@
-import type { Scenario } from '../sim/services/etcd/scenario.ts';
+import type { CompleteScenario } from '../sim/run/scenario.ts';
 import { plantedBugs } from './bugs/registry.ts';
 import { emptyCluster, lessonScenarios } from './lessons/lessons.ts';
 import { recordedScenarios } from './lessons/recorded.ts';
@@ -8,21 +8,18 @@ import { systemStories } from './models/index.ts';
 
 export { catalogue };
 
-/** Who runs one of them need not know that it is not of etcd (any_run.ts). */
-const asAny = (scenarios: readonly object[]) => scenarios as readonly Scenario[];
-
 /** Those of etcd, and those of the systems that it is compared with. */
-export const allStories: readonly Scenario[] = [...catalogue, ...asAny(systemStories)];
+export const allStories: readonly CompleteScenario[] = [...catalogue, ...systemStories];
 
 /** What is found by its name alone: lessons' small stories, an empty cluster, the scripts of planted bugs. */
-export const unlisted: readonly Scenario[] = [
+export const unlisted: readonly CompleteScenario[] = [
   ...lessonScenarios,
-  ...asAny(comparingLessons),
+  ...comparingLessons,
   ...recordedScenarios(allStories),
   emptyCluster,
   ...plantedBugs.flatMap(({ script }) => (script === null ? [] : [script.scenario])),
 ];
 
-export function findScenario(name: string): Scenario | undefined {
+export function findScenario(name: string): CompleteScenario | undefined {
   return [...allStories, ...unlisted].find((scenario) => scenario.name === name);
 }

@@ -11,7 +11,9 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 function resolveId(name: string, importer = root): string | null {
   if (!name.startsWith('.') || !name.endsWith('.ts')) return null;
   const path = relative(root, resolve(importer, '..', name)).replaceAll(sep, '/');
-  return /^(?:core|sim|scenarios|cli)\//.test(path) ? resolve(root, 'dist', path.replace(/\.ts$/, '.js')) : null;
+  return /^(?:core|sim|scenarios|cli)\//.test(path)
+    ? resolve(root, 'dist', path.replace(/\.ts$/, '.js'))
+    : null;
 }
 
 export function withCompiled(config: ViteUserConfig): ViteUserConfig {

@@ -3,8 +3,7 @@
  * different faults whenever the nemesis or the triggered faults change.
  */
 import { appendFileSync, readFileSync } from 'node:fs';
-import { runScenario } from '../scenarios/any_run.ts';
-import type { RunRequest } from '../sim/services/etcd/run.ts';
+import { runScenario, type RunRequest } from '../sim/run/run.ts';
 
 const file = new URL('testdata/fault_schedules.jsonl', import.meta.url);
 

@@ -1,9 +1,9 @@
 // Prints the digests of the corpus as JSON: three seeds of every scenario of the catalogue, small and short, from what was compiled. It uses
 // no module of Node.js, so that any engine with its `process` can run it.
 import { allStories } from '../dist/scenarios/catalogue.js';
-import { isOwnSystem, runScenario } from '../dist/scenarios/any_run.js';
+import { runScenario } from '../dist/sim/run/run.js';
 
-const short = (scenario) => ({ members: 3, clients: 3, durationMs: isOwnSystem(scenario) ? 15_000 : 6000 });
+const short = ({ machines }) => ({ members: 3, clients: 3, durationMs: 'etcd' in machines ? 6000 : 15_000 });
 const digests = {};
 for (const scenario of allStories) {
   digests[scenario.name] = ['1', '2', '3'].map(

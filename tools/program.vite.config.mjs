@@ -15,21 +15,20 @@ const program = {
   watchdog_thread: at('sim/api/watchdog_thread.ts'),
   program_thread: at('sim/api/program_thread.ts'),
   bundler: at('sim/runtimes/node/bundler_main.ts'),
-  programs: at('sim/runtimes/node/api.ts'),
   hash_thread: at('core/serve/security/hash_thread.ts'),
   scenario: at('scenarios/api.ts'),
-  system: at('sim/runtimes/callback/api.ts'),
+  browser: at('sim/api/pure/index.ts'),
   checkers: at('sim/api/checkers.ts'),
-  vitest: at('cli/vitest.ts'),
-  library: at('cli/library.ts'),
+  vitest: at('sim/api/vitest.ts'),
+  library: at('sim/api/library.ts'),
 };
 
 /** What `detcd list` shows, worked out from the compiled stories: the list alone loads in a tenth of their time. */
 const listedScenarios = {
   name: 'listed-scenarios',
   async load(id) {
-    if (!id.endsWith('/cli/listed_scenarios.ts')) return null;
-    const { listedScenarios: listed } = await import(at('dist/cli/listed_scenarios.js'));
+    if (!id.endsWith('/cli/shared/listed_scenarios.ts')) return null;
+    const { listedScenarios: listed } = await import(at('dist/cli/shared/listed_scenarios.js'));
     return `export const listedScenarios = ${JSON.stringify(listed)};`;
   },
 };
@@ -112,7 +111,8 @@ export default defineConfig(({ mode }) => ({
           groups: [
             // All that `detcd --help` and `detcd list` need of them.
             { name: 'version', test: /\/core\/version/, priority: 2 },
-            { name: 'moment_text', test: /\/sim\/trace\/moment_text/, priority: 2 },
+            { name: 'moment_text', test: /\/sim\/base\/moment_text/, priority: 2 },
+            { name: 'usage_error', test: /\/sim\/base\/(?:usage_error|near_name)/, priority: 2 },
             { name: 'bytes', test: /\/core\/base\/bytes/, priority: 2 },
             // What only a few commands need is loaded with them.
             {

@@ -12,7 +12,7 @@ function stories() {
     .sort()
     .flatMap((file) => {
       const text = readFileSync(folder + file, 'utf8');
-      return [...text.matchAll(/^export const (\w+): Scenario\b/gm)].map(([, name]) => ({ file, name }));
+      return [...text.matchAll(/^export const (\w+): EtcdScenario\b/gm)].map(([, name]) => ({ file, name }));
     });
 }
 
@@ -23,21 +23,18 @@ export function storyIndex() {
   const place = ({ name }) => (listed.includes(name) ? listed.indexOf(name) : listed.length);
   const inOrder = found.toSorted((a, b) => place(a) - place(b));
   return [
-    "import type { Scenario } from '../../sim/services/etcd/scenario.ts';",
+    "import { type EtcdScenario, withEtcdOptions } from '../../sim/services/etcd/service.ts';",
     ...found.map(({ file, name }) => `import { ${name} } from './${file}';`),
     '',
     '/** In the order in which `detcd` lists them. A build adds new files; the order is yours. */',
-    'const stories: readonly Scenario[] = [',
+    'const stories: readonly EtcdScenario[] = [',
     ...inOrder.map(({ name }) => `  ${name},`),
     '];',
     '',
-    '/**',
-    ' * Every scenario that `detcd` knows. Their seeds draw bounds of members and clients, too (sim/services/etcd/knobs.ts), and beside each story faults',
-    ' * follow what its members do (sim/services/etcd/strikes.ts), unless it says that it promises too much for that: `strikes: false`.',
-    ' */',
-    'export const catalogue: readonly Scenario[] = stories.map((story) => {',
-    "  return { knobs: 'drawn', strikes: true, ...story };",
-    '});',
+    '/** The etcd scenarios. Unless one opts out, its seeds also draw knobs and triggered faults. */',
+    'export const catalogue: readonly EtcdScenario[] = stories.map((scenario) =>',
+    "  withEtcdOptions(scenario, { knobs: 'drawn', triggeredFaults: true, ...scenario.machines.etcd.options }),",
+    ');',
     '',
   ].join('\n');
 }

@@ -5,11 +5,13 @@
  * base64 of a trace file, gzipped or not, and the page opens with that run, from file:// and without a request. In a
  * replacement text for String.replace, base64 needs no escaping: it has no '$' and no '<'.
  */
-import { readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import MessageFormat from '@messageformat/core';
 import compileModule from '@messageformat/core/compile-module.js';
 import { build, defineConfig, type Plugin } from 'vite';
+
+type Texts = Record<string, string>;
 
 const tracePlaceholder = '__DETCD_TRACE__';
 const page = 'index.html';
@@ -80,24 +82,25 @@ function catalogues(): Plugin {
   };
 }
 
-/** The source of a module that exports a `Catalogue`. Messages without arguments stay strings. */
+/** The source of a module that exports a `Language`. Messages without arguments stay strings. */
 function catalogueModule(language: string): string {
-  const file = readFileSync(new URL(`languages/${language}.json`, import.meta.url), 'utf8');
-  const {
-    page: ui,
-    lessons,
-    stories,
-    simulator,
-    pieces,
-  } = JSON.parse(file) as Record<string, Record<string, string>>;
-  const sections = { messages: { ...ui, ...lessons, ...stories }, simulator: { ...simulator, ...pieces } };
+  const read = (url: URL): unknown => JSON.parse(readFileSync(url, 'utf8'));
+  const file = read(new URL(`languages/${language}.json`, import.meta.url)) as Record<string, Texts>;
+  const directory = new URL(`languages/${language}/`, import.meta.url);
+  const areas = existsSync(directory) ? readdirSync(directory).toSorted() : [];
+  const merged = (all: readonly Texts[]): Texts =>
+    Object.fromEntries(all.flatMap((texts) => Object.entries(texts)));
+  const sections = {
+    messages: merged(Object.values(file)),
+    byId: merged(areas.map((name) => read(new URL(name, directory)) as Texts)),
+  };
   const where = (texts: Record<string, string>, hasArguments: boolean): Record<string, string> =>
     Object.fromEntries(
       Object.entries(texts).filter(([, text]) => text !== '' && text.includes('{') === hasArguments),
     );
   const compiled = compileModule(new MessageFormat(language), {
     messages: where(sections.messages, true),
-    simulator: where(sections.simulator, true),
+    byId: where(sections.byId, true),
   });
   const fields = Object.entries(sections).map(
     ([name, texts]) => `${name}: { ...${JSON.stringify(where(texts, false))}, ...compiled.${name} }`,

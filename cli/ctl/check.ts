@@ -13,7 +13,7 @@ import type { Ctl, CtlCommand } from './command.ts';
 import { clientTlsOf, parseEndpoint, tlsChoiceOf } from './connection.ts';
 import { ctlExit, CtlFailure } from './failure.ts';
 import { boolFlag, type FlagSpec, textFlag } from './flags.ts';
-import { goDuration } from './output.ts';
+import { goDuration } from './go_format.ts';
 
 const mebibyte = 1024 * 1024;
 

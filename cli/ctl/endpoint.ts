@@ -1,28 +1,18 @@
-/** What is asked of each endpoint on its own: `endpoint health`, `status` and `hashkv`, `defrag`; and `alarm` and `move-leader`. */
+/** What is asked of each endpoint on its own: `endpoint health`, `status` and `hashkv`, `defrag` and `move-leader`. */
 import { errors } from '../../core/api/errors.ts';
 import { quote } from '../../core/api/json.ts';
 import * as schema from '../../core/api/maintenance.ts';
-import type { AlarmResponse, HashKVResponse, StatusResponse } from '../../core/api/maintenance.ts';
+import type { HashKVResponse, StatusResponse } from '../../core/api/maintenance.ts';
 import { type ByteString, emptyByteString, fromText, toText } from '../../core/base/bytes.ts';
 import { CallFailure, type CtlClient } from './client.ts';
 import type { Ctl, CtlCommand } from './command.ts';
 import { defragmentDirectory } from './data_directory.ts';
 import { badArgs, ctlExit, CtlFailure } from './failure.ts';
-import { boolFlag, int64Flag, parseUint64, textFlag } from './flags.ts';
-import {
-  fieldLine,
-  goDuration,
-  headerFields,
-  hexId,
-  humanBytes,
-  join,
-  lines,
-  messageToGoJson,
-  quotedFieldLine,
-  type Shown,
-  shownMessage,
-  tableOf,
-} from './output.ts';
+import { boolFlag, int64Flag, textFlag } from './flags.ts';
+import { parseUint64 } from './go_values.ts';
+import { fieldLine, headerFields, join, lines, quotedFieldLine, type Shown, tableOf } from './output.ts';
+import { messageToGoJson } from './go_json.ts';
+import { goDuration, hexId, humanBytes } from './go_format.ts';
 import { readValue } from './words.ts';
 
 const clusterFlag = boolFlag('cluster', 'all endpoints that the members tell of');
@@ -164,34 +154,6 @@ const defrag: CtlCommand = {
   },
 };
 
-const alarmList: CtlCommand = {
-  name: 'alarm list',
-  usage: '',
-  summary: 'lists the alarms',
-  async run(ctl, { words }) {
-    if (words.length > 0) throw badArgs('alarm list command accepts no arguments');
-    const client = await ctl.connect();
-    ctl.show(shownAlarms(await client.call('alarm', { action: 'GET', memberID: 0n, alarm: 'NONE' })));
-  },
-};
-
-const alarmDisarm: CtlCommand = {
-  name: 'alarm disarm',
-  usage: '',
-  summary: 'ends all alarms',
-  async run(ctl, { words }) {
-    if (words.length > 0) throw badArgs('alarm disarm command accepts no arguments');
-    const client = await ctl.connect();
-    const { alarms } = await client.call('alarm', { action: 'GET', memberID: 0n, alarm: 'NONE' });
-    const ended = [];
-    for (const { memberID, alarm } of alarms) {
-      const answer = await client.call('alarm', { action: 'DEACTIVATE', memberID, alarm });
-      ended.push(...answer.alarms);
-    }
-    ctl.show(shownAlarms({ alarms: ended }));
-  },
-};
-
 const moveLeader: CtlCommand = {
   name: 'move-leader',
   usage: 'MEMBER',
@@ -214,8 +176,6 @@ export const endpointCommands: readonly CtlCommand[] = [
   endpointHealth,
   endpointStatus,
   hashKv,
-  alarmList,
-  alarmDisarm,
   defrag,
   moveLeader,
 ];
@@ -352,21 +312,4 @@ function shownHashes(list: readonly EndpointHash[]): Shown {
       ),
     table: () => tableOf(['Endpoint', 'Hash'], rows),
   };
-}
-
-function shownAlarms(response: AlarmResponse): Shown {
-  const { header, alarms } = response;
-  return shownMessage(schema.alarmResponse, response, {
-    simple: () => lines(...alarms.map(({ memberID, alarm }) => `memberID:${memberID} alarm:${alarm} `)),
-    // etcd sends no header here, on which etcdctl's own form of fields ends with a panic.
-    fields: () =>
-      join([
-        ...(header === undefined ? [] : [headerFields(header)]),
-        ...alarms.flatMap(({ memberID, alarm }) => [
-          fieldLine('MemberID', memberID),
-          fieldLine('AlarmType', alarm),
-          lines(''),
-        ]),
-      ]),
-  });
 }

@@ -14,18 +14,11 @@ import { type ByteString, emptyByteString } from '../../core/base/bytes.ts';
 import { CallFailure, type CtlClient } from './client.ts';
 import type { Ctl, CtlCommand } from './command.ts';
 import { badArgs, ctlExit, CtlFailure } from './failure.ts';
-import { boolFlag, parseInt64 } from './flags.ts';
-import {
-  fieldLine,
-  goJsonMembers,
-  headerFields,
-  join,
-  leaseHex,
-  lines,
-  quotedFieldLine,
-  type Shown,
-  shownMessage,
-} from './output.ts';
+import { boolFlag } from './flags.ts';
+import { parseInt64 } from './go_values.ts';
+import { fieldLine, headerFields, join, lines, quotedFieldLine, type Shown, shownMessage } from './output.ts';
+import { goJsonMembers } from './go_json.ts';
+import { leaseHex } from './go_format.ts';
 import { leaseIdOf, readValue } from './words.ts';
 
 /** A request that failed ends the command with this code, and words around the reason. */

@@ -16,7 +16,6 @@ import { boolFlag, textFlag } from './flags.ts';
 import {
   fieldLine,
   headerFields,
-  hexId,
   join,
   lines,
   quotedFieldLine,
@@ -24,6 +23,7 @@ import {
   shownMessage,
   tableOf,
 } from './output.ts';
+import { hexId } from './go_format.ts';
 import { memberIdOf } from './words.ts';
 
 /** As etcd takes them: scheme, host and port, no path. */

@@ -4,7 +4,8 @@
  */
 import { fromText } from '../../core/base/bytes.ts';
 import { version as build } from '../../core/version.ts';
-import { roleCommands, userCommands } from './auth.ts';
+import { userCommands } from './auth.ts';
+import { roleCommands } from './role.ts';
 import { checkCommands } from './check.ts';
 import { CallFailure, CtlClient } from './client.ts';
 import type { ConnectChoice, Ctl, CtlArguments, CtlCommand, CtlIo } from './command.ts';
@@ -18,10 +19,11 @@ import {
   globalFlags,
   parseFlags,
   readEnvironment,
-  ValueError,
   wordPositions,
 } from './flags.ts';
-import { compaction, del, get, put, txn } from './kv.ts';
+import { ValueError } from './go_values.ts';
+import { compaction, del, get, put } from './kv.ts';
+import { txn } from './txn.ts';
 import { leaseCommands } from './lease.ts';
 import { elect, lock } from './lock.ts';
 import { memberCommands } from './member.ts';
@@ -29,6 +31,7 @@ import { makeMirror } from './mirror.ts';
 import { type Form, forms, textOf } from './output.ts';
 import { snapshotCommands } from './snapshot.ts';
 import { watch } from './watch.ts';
+import { alarmCommands } from './alarm.ts';
 
 /** Runs one command line and returns its exit code. Mistakes and failures go to stderr. */
 export function runCtl(args: readonly string[], io: CtlIo): Promise<number> {
@@ -199,6 +202,7 @@ const ctlCommands: readonly CtlCommand[] = [
   ...leaseCommands,
   ...memberCommands,
   ...endpointCommands,
+  ...alarmCommands,
   ...userCommands,
   ...roleCommands,
   ...snapshotCommands,

@@ -31,7 +31,8 @@ import { errorOf } from './connection.ts';
 import { type NamedPeer, restoreSnapshot } from './data_directory.ts';
 import { badArgs, ctlExit, CtlFailure, fileReason } from './failure.ts';
 import { boolFlag, type FlagValues, textFlag } from './flags.ts';
-import { fieldLine, humanBytes, join, lines, type Shown, tableOf } from './output.ts';
+import { fieldLine, join, lines, type Shown, tableOf } from './output.ts';
+import { humanBytes } from './go_format.ts';
 
 const save: CtlCommand = {
   name: 'snapshot save',

@@ -11,19 +11,12 @@ import type { Event } from '../../core/store/watch/messages.ts';
 import type { CtlClient } from './client.ts';
 import type { Ctl, CtlArguments, CtlCommand } from './command.ts';
 import { badArgs, ctlExit, CtlFailure } from './failure.ts';
-import { boolFlag, FlagValues, int64Flag, parseFlags, ValueError } from './flags.ts';
+import { boolFlag, FlagValues, int64Flag, parseFlags } from './flags.ts';
+import { ValueError } from './go_values.ts';
 import { pairLines } from './kv.ts';
-import {
-  fieldLine,
-  goQuote,
-  headerFields,
-  join,
-  lines,
-  messageToGoJson,
-  pairFields,
-  type Shown,
-  shownMessage,
-} from './output.ts';
+import { fieldLine, headerFields, join, lines, pairFields, type Shown, shownMessage } from './output.ts';
+import { messageToGoJson } from './go_json.ts';
+import { goQuote } from './go_format.ts';
 import { runProgram } from './process_io.ts';
 import { splitLine } from './words.ts';
 

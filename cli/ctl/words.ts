@@ -2,7 +2,8 @@
 import { type ByteString, fromText, toText } from '../../core/base/bytes.ts';
 import { endOfKeys, prefixEnd } from '../../core/client/keys.ts';
 import { badArgs, type CtlFailure } from './failure.ts';
-import { type FlagValues, parseInt64, parseUint64, ValueError } from './flags.ts';
+import type { FlagValues } from './flags.ts';
+import { parseInt64, parseUint64, ValueError } from './go_values.ts';
 
 /** Runs `read`; a value it can't read becomes the failure that `failureOf` makes of the reason. */
 export function readValue<Value>(read: () => Value, failureOf: (reason: string) => CtlFailure): Value {

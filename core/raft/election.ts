@@ -35,7 +35,8 @@ import {
   type VoteMessage,
   type VoteRespMessage,
 } from './message.ts';
-import { jointIds, jointVoteResult, type Progress } from './progress.ts';
+import type { Progress } from './progress.ts';
+import { jointIds, jointVoteResult } from './quorum.ts';
 import {
   becomeCandidate,
   becomeFollower,

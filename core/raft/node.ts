@@ -35,7 +35,8 @@ import {
   type Message,
   MessageType,
 } from './message.ts';
-import { cloneInflights, jointIds, type Progress } from './progress.ts';
+import { cloneInflights, type Progress } from './progress.ts';
+import { jointIds } from './quorum.ts';
 import {
   becomeFollower,
   hex,

@@ -16,7 +16,8 @@ import { type ByteString, emptyByteString } from '../base/bytes.ts';
 import { type NodeId, noNode } from '../base/ids.ts';
 import { commitTo } from './log.ts';
 import { type HeartbeatMessage, makeHeartbeat, makeHeartbeatResp, makeReadIndexResp } from './message.ts';
-import { jointVoteResult, type Progress } from './progress.ts';
+import type { Progress } from './progress.ts';
+import { jointVoteResult } from './quorum.ts';
 import { hasCommittedInTerm, type Leader, type Raft, type ReadRequest, send } from './raft.ts';
 
 /** A read reached the leader, from the own node or from a follower. */

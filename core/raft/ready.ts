@@ -84,7 +84,7 @@ import {
   type SnapMessage,
   type StorageAppendRespMessage,
 } from './message.ts';
-import { isVoter } from './progress.ts';
+import { isVoter } from './quorum.ts';
 import {
   asLeader,
   becomeFollower,

@@ -58,11 +58,11 @@ import {
   freeUpTo,
   isFull,
   isPaused,
-  jointCommittedIndex,
   type Progress,
   retreat,
   sentEntries,
 } from './progress.ts';
+import { jointCommittedIndex } from './quorum.ts';
 import {
   hasCommittedInTerm,
   hex,

@@ -6,7 +6,7 @@ import { type ByteString, compareStrings, fromText, toText } from '../base/bytes
 import { type NodeId, noNode } from '../base/ids.ts';
 import { healthIntervalMs, learnerReadyPercent, nsPerMs } from '../limits.ts';
 import { type ConfChange, ConfChangeType, makeConfChange } from '../raft/membership.ts';
-import { quorumOf } from '../raft/progress.ts';
+import { quorumOf } from '../raft/quorum.ts';
 import { type Invocation, isLeader, type RequestContext, timeoutOf } from './pending.ts';
 import type { PeerAnswer } from './ports.ts';
 import { type ClusterMember, confChangeContext, type MembershipError } from './state.ts';

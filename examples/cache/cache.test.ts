@@ -1,28 +1,27 @@
-import { programs } from 'detcd/programs';
+import { node, redis, scenario } from 'detcd';
 import { simTest } from 'detcd/vitest';
 
-const shop = programs({
-  redis: { members: 3 },
-  machines: { shop: { program: './shop.ts' } },
-  check({ notes }) {
-    const stale = notes('served').find(({ price, cached }) => cached !== price);
+const shop = scenario({
+  machines: { redis: redis({ members: 3 }), shop: node('./shop.ts') },
+  check({ logs }) {
+    const stale = logs('served').find(({ price, cached }) => cached !== price);
     return (
-      stale && { sentence: `the stale price ${stale.cached} was served for ${stale.price}`, about: stale }
+      stale && { message: `the stale price ${stale.cached} was served for ${stale.price}`, logs: [stale] }
     );
   },
 });
 
-simTest('the cache is fresh while all is well', { ...shop, seeds: 2, *story() {} });
+simTest('the cache is fresh while all is well', { ...shop, seeds: 2, nemesis: { faults: [] } });
 
 simTest('and stale after a failover', {
   ...shop,
   seeds: 5,
-  *story(story) {
-    yield* story.sleep(4000);
-    const [primary, ...replicas] = story.machines('redis');
-    story.partition([primary], replicas);
-    yield* story.sleep(10_000);
-    story.crash(primary);
+  *nemesis(nemesis) {
+    yield* nemesis.sleep(4000);
+    const [primary, ...replicas] = nemesis.machines('redis');
+    nemesis.partition([primary], replicas);
+    yield* nemesis.sleep(10_000);
+    nemesis.crash(primary);
   },
-  finds: /stale price/,
+  finds: 'scenario/check',
 });

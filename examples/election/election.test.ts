@@ -1,9 +1,12 @@
-import { simTest, unique } from 'detcd/vitest';
+import { etcd, node, unique } from 'detcd';
+import { simTest } from 'detcd/vitest';
 
 simTest('an invoice is charged once', {
-  etcd: { members: 3 },
-  machines: { biller: { program: './biller.ts', count: 3, env: { ETCD: 'etcd:2379' }, mayFail: true } },
+  machines: {
+    etcd: etcd({ members: 3 }),
+    biller: node('./biller.ts', { count: 3, env: { ETCD: 'etcd:2379' }, mayFail: true }),
+  },
   seeds: 50,
-  check: ({ notes }) => unique(notes('charged').map((note) => note.invoice)),
-  finds: /came twice/, // It is not. Take this line out to see why.
+  check: ({ logs }) => unique(logs('charged'), 'invoice'),
+  finds: ({ messageId }) => messageId === 'scenario/duplicate', // It is not. Take this line out to see why.
 });

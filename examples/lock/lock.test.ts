@@ -1,24 +1,28 @@
-import { programs } from 'detcd/programs';
-import { simTest, unique } from 'detcd/vitest';
+import { etcd, node, scenario, unique } from 'detcd';
+import { simTest } from 'detcd/vitest';
 
 const counting = (env: Record<string, string>) =>
-  programs({
-    etcd: { members: 3 },
+  scenario({
     machines: {
-      store: { program: './store.ts', env },
-      worker: { program: './worker.ts', count: 2, env: { ETCD: 'etcd:2379' }, mayFail: true },
+      etcd: etcd({ members: 3 }),
+      store: node('./store.ts', { env }),
+      worker: node('./worker.ts', { count: 2, env: { ETCD: 'etcd:2379' }, mayFail: true }),
     },
-    *story(story) {
+    *nemesis(nemesis) {
       for (;;) {
-        yield* story.sleepBetween(500, 2000);
-        const worker = story.random.pick(story.machines('worker'));
-        story.pause(worker); // a long garbage collection
-        yield* story.sleep(5000);
-        story.resume(worker);
+        yield* nemesis.sleepBetween(500, 2000);
+        const worker = nemesis.random.pick(nemesis.machines('worker'));
+        nemesis.pause(worker); // a long garbage collection
+        yield* nemesis.sleep(5000);
+        nemesis.resume(worker);
       }
     },
-    check: ({ notes }) => [unique(notes('stored').map((note) => note.value)), notes('stored').length > 10],
+    check: ({ logs }) => [unique(logs('stored'), 'value'), logs('stored').length > 10],
   });
 
-simTest('a lock alone loses updates', { ...counting({}), seeds: 4, finds: /came twice/ });
+simTest('a lock alone loses updates', {
+  ...counting({}),
+  seeds: 4,
+  finds: ({ messageId }) => messageId === 'scenario/duplicate',
+});
 simTest('with fencing none is lost', { ...counting({ FENCING: 'on' }), seeds: 4 });

@@ -1,18 +1,19 @@
-import { programs } from 'detcd/programs';
+import { etcd, node, scenario } from 'detcd';
 import { simTest } from 'detcd/vitest';
 
 const env = { ETCD: 'etcd:2379' };
 const deploying = (more: Record<string, string>) =>
-  programs({
-    etcd: { members: 3 },
+  scenario({
     machines: {
-      service: { program: './service.ts', env: { ...env, ...more } },
-      admin: { program: './admin.ts', env },
+      etcd: etcd({ members: 3 }),
+      service: node('./service.ts', { env: { ...env, ...more } }),
+      admin: node('./admin.ts', { env }),
     },
     durationMs: 3000,
-    *story() {}, // a race needs no fault
-    check: ({ notes, keys }) => notes('configured').at(-1)?.value === keys().config || 'it missed the change',
+    nemesis: { faults: [] }, // a race needs no fault
+    check: ({ logs, services }) =>
+      logs('configured').at(-1)?.value === services.etcd.keys().config || 'it missed the change',
   });
 
-simTest('read, then watch', { ...deploying({}), seeds: 10, finds: /missed the change/ });
+simTest('read, then watch', { ...deploying({}), seeds: 10, finds: 'scenario/check' });
 simTest('watch from the revision that was read', { ...deploying({ FROM_REVISION: 'on' }), seeds: 10 });

@@ -4,7 +4,7 @@ import type { ClientRequest } from '../../core/api/rpcs.ts';
 import { bytes, endOfKeys, text } from '../../core/client/keys.ts';
 import type { Attempt, PermissionChange } from '../../sim/services/etcd/checkers/recipes/permissions.ts';
 import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Story } from '../../sim/faults/story.ts';
+import { etcd, type EtcdNemesis } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { judgeAuth } from '../workloads/auth.ts';
 import { judgeLeases } from '../workloads/lease_holders.ts';
@@ -77,7 +77,7 @@ const committedMs = 500;
 const restartedMs = readyMs + committedMs + 1500;
 
 /** A follower, other than the one that the client talks to, starts again from its disk. */
-function* restartFollower(story: Story): Script {
+function* restartFollower(story: EtcdNemesis): Script {
   yield* story.sleep(readyMs + committedMs);
   const [follower = 0] = story.followers().filter((member) => member !== 1);
   yield* story.bounce(follower, 200, 'drop');
@@ -93,7 +93,7 @@ const authAppliedTwice: PlantedBug = {
     'A member saves, with its data, up to which log entry the data goes, so that a restart does not apply an entry again. The writes of keys did that; changes of users, roles and permissions went into the same database without it. After a restart they were applied once more. Most of them are refused the second time, but granting a permission again counts as a change: that member’s auth revision ran ahead of the others’, and it refused writes, as signed in under an old revision, that all others did.',
   guarantee:
     'No two members apply the same entries with different results (Raft paper, State Machine Safety).',
-  check: 'state machine safety',
+  check: 'raft/state-machine-safety',
   missed:
     'Users, roles and permissions are the same everywhere, and the member is up. Keys differ from then on, write by write.',
   lesson: 'Whatever the log changes is saved together with the place in the log.',
@@ -105,8 +105,8 @@ const authAppliedTwice: PlantedBug = {
     ],
     scenario: {
       name: 'bug-auth-applied-twice',
-      sentence: 'A member starts again after the last thing it applied gave a permission.',
-      members: 3,
+      description: 'A member starts again after the last thing it applied gave a permission.',
+      machines: { etcd: etcd({ members: 3 }) },
       clients: 1,
       durationMs: 7000,
       *workload(client) {
@@ -135,7 +135,7 @@ const permissionsNotReloaded: PlantedBug = {
     'What a user may do is worked out from its roles once and kept in memory, since it is asked for with every request. It was worked out when a request found it missing; then, to have no race between requests, only when auth was changed. A member that started with auth on had nothing in memory until the next change, and denied every user but root, also while it applied writes that the others allowed.',
   guarantee:
     'No two members apply the same entries with different results (Raft paper, State Machine Safety).',
-  check: 'state machine safety',
+  check: 'raft/state-machine-safety',
   missed:
     'The client gets its answer from another member, and its write is done there. The restarted member is healthy, up to date, and lacks the key.',
   lesson: 'A cache that is filled by changes must be filled once before the first of them.',
@@ -147,8 +147,8 @@ const permissionsNotReloaded: PlantedBug = {
     ],
     scenario: {
       name: 'bug-permissions-not-reloaded',
-      sentence: 'A member starts again, and a user writes what he may.',
-      members: 3,
+      description: 'A member starts again, and a user writes what he may.',
+      machines: { etcd: etcd({ members: 3 }) },
       clients: 2,
       durationMs: 7000,
       *workload(client) {
@@ -170,7 +170,7 @@ const awayMs = 1500;
 const ledMs = readyMs + awayMs + 2500;
 
 /** A follower comes back by a snapshot and is made leader. */
-function* leadAfterSnapshot(story: Story): Script {
+function* leadAfterSnapshot(story: EtcdNemesis): Script {
   yield* story.sleep(readyMs);
   const [away = 0] = story.followers().filter((member) => member !== 1);
   story.isolate(away);
@@ -189,7 +189,7 @@ const tokensOffAfterSnapshot: PlantedBug = {
   cause:
     'With auth on, a leader revokes expired leases in the name of root, with a token it makes for itself. Whether tokens are in use was decided when auth was turned on, and at a start; a member that got its whole state as a snapshot took over the users and that auth is on, but left the tokens off. When it became leader, it could not sign, and no lease ended.',
   guarantee: 'A lease that nobody renews ends within its time to live and a short grace (etcd Lease API).',
-  check: 'no lease is immortal',
+  check: 'lease/holder-sees-expiry',
   missed:
     'Reads and writes of signed-in clients go on over the other members, and nothing is logged that a client would see: locks are just never given back.',
   lesson:
@@ -202,11 +202,10 @@ const tokensOffAfterSnapshot: PlantedBug = {
     ],
     scenario: {
       name: 'bug-tokens-off-after-snapshot',
-      sentence: 'A member that came back by a snapshot leads when a lease expires.',
-      members: 3,
+      description: 'A member that came back by a snapshot leads when a lease expires.',
+      machines: { etcd: etcd({ members: 3, snapshotCount: 20, catchUpEntries: 3 }) },
       clients: 1,
       durationMs: 22_000,
-      member: { snapshotCount: 20, catchUpEntries: 3 },
       *workload(client) {
         yield* rule(client);
         yield* untilMs(client, readyMs + 200);
@@ -215,10 +214,13 @@ const tokensOffAfterSnapshot: PlantedBug = {
         yield* holdAndLetGo(client, 'held', 2);
       },
       nemesis: leadAfterSnapshot,
-      judge: judgeLeases,
+      check: judgeLeases,
       sometimes: [
-        { goal: 'a member came back by a snapshot', when: (facts) => facts.snapshotsInstalled > 0 },
-        { goal: 'the leader changed', when: (facts) => facts.leaderTerms > 1 },
+        {
+          goal: 'a member came back by a snapshot',
+          when: ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
+        },
+        { goal: 'the leader changed', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
       ],
     },
     seed: '1',
@@ -240,7 +242,7 @@ const openEndAsSingleKey: PlantedBug = {
   cause:
     'A watch on a range without an end asks for the end “\\0”. The request was brought into the form that the store works with, where no end is an empty one, before it was checked; and to the check an empty end means the one key that the range begins with. Whoever could read that key could watch everything behind it. The right code checks the range as it was sent.',
   guarantee: 'Nobody reads or writes what no role of his allows (etcd, role-based access control).',
-  check: 'permissions hold',
+  check: 'auth/permissions-enforced',
   missed:
     'Every answer is right as data. Only who holds it against the permissions sees that it went to the wrong person.',
   lesson: 'Check what was asked, and do exactly what was checked: nothing may be rewritten in between.',
@@ -252,8 +254,8 @@ const openEndAsSingleKey: PlantedBug = {
     ],
     scenario: {
       name: 'bug-open-end-as-single-key',
-      sentence: 'A user watches everything from his own key on.',
-      members: 1,
+      description: 'A user watches everything from his own key on.',
+      machines: { etcd: etcd({ members: 1 }) },
       clients: 2,
       durationMs: 4000,
       *workload(client) {
@@ -273,7 +275,7 @@ const openEndAsSingleKey: PlantedBug = {
         }
       },
       nemesis: nothing,
-      judge: judgeAuth,
+      check: judgeAuth,
       sometimes: [],
     },
     seed: '1',
@@ -294,7 +296,7 @@ const txnHalfChecked: PlantedBug = {
   cause:
     'The check of a txn went through its operations and asked for each whether its keys are permitted. It knew gets, puts and deletes. A txn inside the txn, allowed since 3.3, was none of these and was passed over with everything in it; and of a put it looked at the key alone, not at the previous pair that it returns or at the lease that it hangs the key on. The right code checks every operation in full, however deep it is nested.',
   guarantee: 'Nobody reads or writes what no role of his allows (etcd, role-based access control).',
-  check: 'users and roles',
+  check: 'auth/linearizability',
   missed:
     'Every member does the same, and the store is consistent. Nobody but an attacker sends such requests, so ordinary traffic never shows it.',
   lesson: 'A check by cases must refuse the case that it does not know.',
@@ -306,8 +308,8 @@ const txnHalfChecked: PlantedBug = {
     ],
     scenario: {
       name: 'bug-txn-half-checked',
-      sentence: 'A user writes another one’s key in a txn within a txn.',
-      members: 1,
+      description: 'A user writes another one’s key in a txn within a txn.',
+      machines: { etcd: etcd({ members: 1 }) },
       clients: 2,
       durationMs: 4000,
       *workload(client) {
@@ -321,7 +323,7 @@ const txnHalfChecked: PlantedBug = {
         noteSuccess(client, { user: 'ann', key: 'bob', access: 'write', callNs, returnNs });
       },
       nemesis: nothing,
-      judge: judgeAuth,
+      check: judgeAuth,
       sometimes: [],
     },
     seed: '1',

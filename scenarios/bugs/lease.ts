@@ -1,6 +1,7 @@
 /** Bugs of leases: they end too early, never, or in another order on each member. */
 import { bytes } from '../../core/client/keys.ts';
 import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import { etcd } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { handOverMs, judgeHandOvers, letOneEnd, outlivedMs } from '../workloads/lease_handovers.ts';
 import { judgeLeases } from '../workloads/lease_holders.ts';
@@ -20,7 +21,7 @@ const deposedLeaderRevokes: PlantedBug = {
     'Only the leader measures how long leases last. One whose disk hung in a sync was replaced by the others, and the leases were renewed there; but its own clock ran on, it took the leases for expired, and queued requests to revoke them. When the disk came back, it learnt that it was deposed, passed the requests on to the new leader like any client’s, and that carried them out. The right code makes sure of its leadership with a quorum before it revokes, unless it ticked just now.',
   guarantee:
     'After a renewal that was answered with a time to live the lease exists for that time (etcd Lease API).',
-  check: 'lease: a renewal holds',
+  check: 'lease/renewal-holds',
   missed:
     'The log is right, and all members agree on it: somebody asked for the revoke. Only who compares it with the last renewal sees that it came too early, and that locks were lost while their holders were alive.',
   lesson: 'Whoever acts on time must know that he is still in charge when the time is up.',
@@ -33,8 +34,9 @@ const deposedLeaderRevokes: PlantedBug = {
     ],
     scenario: {
       name: 'bug-deposed-leader-revokes',
-      sentence: 'A leader’s disk hangs until another one leads and its own view of the leases is outdated.',
-      members: 3,
+      description:
+        'A leader’s disk hangs until another one leads and its own view of the leases is outdated.',
+      machines: { etcd: etcd({ members: 3 }) },
       clients: 2,
       durationMs: 11_000,
       *workload(client) {
@@ -51,8 +53,10 @@ const deposedLeaderRevokes: PlantedBug = {
         yield* story.sleep(6000);
         story.releaseDisk(leader);
       },
-      judge: judgeLeases,
-      sometimes: [{ goal: 'another member led', when: (facts) => facts.leaderTerms > 1 }],
+      check: judgeLeases,
+      sometimes: [
+        { goal: 'another member led', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
+      ],
     },
     seed: '1',
     hunt: ['hung-leader'],
@@ -79,7 +83,7 @@ const renewsBeforeApply: PlantedBug = {
   cause:
     'A renewal is answered by the leader out of its own state. The leader can lag behind its own log: entries are committed and on their way to the others while it has not applied them. A client that was granted a lease by a faster member, and renewed it at once, was told that there is no such lease. The right code waits until everything is applied that was committed when the renewal came.',
   guarantee: 'A lease does not end before its time to live has passed since it was granted (etcd Lease API).',
-  check: 'lease: no early expiry',
+  check: 'lease/no-early-expiry',
   missed:
     'The lease is there, and the next look finds it. But a client that is told “not found” gives up what it held, and whoever reads only the state sees nothing.',
   lesson: 'To lead is to know the log, not to have applied it.',
@@ -91,13 +95,17 @@ const renewsBeforeApply: PlantedBug = {
     ],
     scenario: {
       name: 'bug-renews-before-apply',
-      sentence:
+      description:
         'A leader applies more slowly than it commits, and clients renew what they were just granted.',
-      members,
+      machines: {
+        etcd: etcd({
+          members,
+          // One entry at a time.
+          messageBytesMax: 1,
+        }),
+      },
       clients: 2 * members,
       durationMs: 4500,
-      // One entry at a time.
-      member: { messageBytesMax: 1 },
       *workload(client) {
         yield* client.sleep(beginMs);
         if (client.number <= members) yield* keepPutting(client, `busy${client.number}`, 1);
@@ -127,7 +135,7 @@ const renewsDeadLease: PlantedBug = {
     'If a checkpoint of a lease’s remaining time is in the log, a renewal first writes another one that clears it, and goes on when that is applied. In between the lease can expire, and the leader’s own revoke stands in the log right behind. The renewal went on with the lease it had looked up at the beginning, started its time anew, and told its client a full time to live; then the revoke was applied. The right code looks the lease up again and checks its time again.',
   guarantee:
     'After a renewal that was answered with a time to live the lease exists for that time (etcd Lease API).',
-  check: 'lease: a renewal holds',
+  check: 'lease/renewal-holds',
   missed:
     'Members agree, and the lease did expire. What is wrong is one answer: its client holds a lock by a lease that is gone.',
   lesson: 'After every wait, whatever was looked up before it is only a memory.',
@@ -140,11 +148,10 @@ const renewsDeadLease: PlantedBug = {
     ],
     scenario: {
       name: 'bug-renews-dead-lease',
-      sentence: 'A lease expires while a renewal of it waits for the log.',
-      members: 3,
+      description: 'A lease expires while a renewal of it waits for the log.',
+      machines: { etcd: etcd({ members: 3, leaseCheckpoints: true, leaseCheckpointMs: 1000 }) },
       clients: 1,
       durationMs: 8000,
-      member: { leaseCheckpoints: true, leaseCheckpointMs: 1000 },
       *workload(client) {
         yield* client.sleep(grantedMs);
         const lease = yield* hold(client, 'held', ttlSeconds);
@@ -182,7 +189,7 @@ const checkpointsEnd: PlantedBug = {
     'A new leader does not know when a lease was renewed last, and gives it its full time again. So that this can’t go on for ever, leaders write the time that is left into the log every so often. They were told to when a lease was granted, and after each such checkpoint; a leader that took over existing leases never was. After the first change of the leader no checkpoints came any more, and each further change set the lease back to the same remaining time.',
   guarantee:
     'With checkpoints, a lease that nobody renews ends, however often the leader changes: each change costs at most a checkpoint interval and an election (etcd, lease checkpoints).',
-  check: 'no lease is immortal',
+  check: 'lease/holder-sees-expiry',
   missed:
     'Without a bound on how long a lease may last nothing is ever wrong: it exists, and it would end if the leader stayed.',
   lesson: 'What has to be done again and again must be taken up again by whoever takes over.',
@@ -194,11 +201,10 @@ const checkpointsEnd: PlantedBug = {
     ],
     scenario: {
       name: 'bug-checkpoints-end',
-      sentence: 'Nobody renews a lease, and the leader changes again and again.',
-      members: 3,
+      description: 'Nobody renews a lease, and the leader changes again and again.',
+      machines: { etcd: etcd({ members: 3, leaseCheckpoints: true, leaseCheckpointMs: 1000 }) },
       clients: 1,
       durationMs: heldMs + outlivedMs(unrenewedTtlSeconds) + 500,
-      member: { leaseCheckpoints: true, leaseCheckpointMs: 1000 },
       *workload(client) {
         yield* client.sleep(heldMs);
         yield* letOneEnd(client, 'held', unrenewedTtlSeconds);
@@ -211,7 +217,7 @@ const checkpointsEnd: PlantedBug = {
           yield* story.admin('moveLeader', story.others(leader)[0] ?? 0, leader);
         }
       },
-      judge: judgeHandOvers,
+      check: judgeHandOvers,
       sometimes: [],
     },
     seed: '1',
@@ -228,7 +234,7 @@ const revokesInMapOrder: PlantedBug = {
   cause:
     'When a lease ends, its keys are deleted in one transaction: one revision, and a number within it for each delete, in the order in which they are done. The keys were taken out of a map as they came, which differs from member to member; here it is the order in which each member learnt of the keys, which a restart changes to the order of the keys. So the same delete is stored under different numbers.',
   guarantee: 'Members that applied the same entries store the same revisions (etcd: equal HashKV).',
-  check: 'members agree in the end',
+  check: 'etcd/convergence',
   missed:
     'Every read at every revision gives the same on all members. The difference shows when hashes are compared, when a watch moves from one member to another, or when a snapshot mixes the histories.',
   lesson: 'No order may reach the state that the log does not decide.',
@@ -240,8 +246,8 @@ const revokesInMapOrder: PlantedBug = {
     ],
     scenario: {
       name: 'bug-revokes-in-map-order',
-      sentence: 'A lease with two keys is revoked after one member was restarted.',
-      members: 3,
+      description: 'A lease with two keys is revoked after one member was restarted.',
+      machines: { etcd: etcd({ members: 3 }) },
       clients: 1,
       durationMs: 5000,
       *workload(client) {
@@ -278,7 +284,7 @@ const revokesLastOfBatch: PlantedBug = {
   cause:
     'Leases that expire together are handed over as a batch, and a task for each proposes its revoke. The tasks shared the batch’s variable instead of having the lease’s number each: when they came to run, it named the last lease of the batch, so that one was revoked again and again and the others not at all. They came back with the next batch some seconds later, to lose all but one of them again.',
   guarantee: 'A lease that nobody renews ends within its time to live and a short grace (etcd Lease API).',
-  check: 'no lease is immortal',
+  check: 'lease/holder-sees-expiry',
   missed:
     'One lease at a time ends as it should, and every lease ends some day. The revokes of leases that are gone fail without a word.',
   lesson: 'What runs later must carry what it needs, not point to where it was.',
@@ -290,8 +296,8 @@ const revokesLastOfBatch: PlantedBug = {
     ],
     scenario: {
       name: 'bug-revokes-last-of-batch',
-      sentence: 'Some leases expire together.',
-      members: 1,
+      description: 'Some leases expire together.',
+      machines: { etcd: etcd({ members: 1 }) },
       clients: 1,
       durationMs: 15_000,
       *workload(client) {
@@ -305,7 +311,7 @@ const revokesLastOfBatch: PlantedBug = {
         yield* letGo(client, 'held1', batchTtlSeconds);
       },
       nemesis: nothing,
-      judge: judgeLeases,
+      check: judgeLeases,
       sometimes: [],
     },
     seed: '1',

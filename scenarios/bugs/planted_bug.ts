@@ -1,5 +1,5 @@
 import type { BugId } from '../../core/bugs.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
 
 /**
  * A bug that somebody really had, or could have had: what people are to know of it, and the script that shows it. Its switch is in
@@ -34,7 +34,7 @@ export interface BugScript {
   /** What happens, in order: a sentence each. */
   readonly schedule: readonly string[];
   /** Its name is `bug-` and the bug's id. With the bug on and this seed it is red; without the bug it is green. */
-  readonly scenario: Scenario;
+  readonly scenario: EtcdScenario;
   readonly seed: string;
   /** Stories of the catalogue in which chance looks for it; empty: all of them. */
   readonly hunt: readonly string[];

@@ -1,4 +1,5 @@
 /** Bugs of raft’s log: what counts as committed or saved, and is not. */
+import { etcd } from '../../sim/services/etcd/service.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import type { PlantedBug } from './planted_bug.ts';
 import { oneRegister } from './steps.ts';
@@ -12,7 +13,7 @@ const commitEarlierTerm: PlantedBug = {
   cause:
     'A leader counts on how many members an entry stands and commits it by that alone, whatever the entry’s term. An entry of an earlier term can be on a majority and still lose: a member whose last entry is of a higher term, though its log is shorter, may be elected by the others and overwrite it. Only an entry of the leader’s own term rules such a candidate out, and commits everything before it on the way.',
   guarantee: 'An entry committed in a term is in the log of every later leader (Raft paper 5.4.2).',
-  check: 'leader completeness',
+  check: 'raft/leader-completeness',
   missed:
     'Each member is consistent by itself, and most elections do not show it: it takes three leaders in a row.',
   lesson: 'Copies on a majority commit an entry only in the term of the leader that counts them.',
@@ -25,14 +26,13 @@ const commitEarlierTerm: PlantedBug = {
     ],
     scenario: {
       name: 'bug-commit-earlier-term',
-      sentence:
+      description:
         'Figure 8 of the Raft paper: a leader’s last entries reach one other member; others elect a leader that reaches nobody; then the first goes on.',
-      members: 5,
+      machines: { etcd: etcd({ members: 5, messageBytesMax: 1 }) },
       clients: 5,
       durationMs: 14_000,
       // Slow enough that a cut comes between an acknowledgement and what it brings about; one entry at a time.
       links: { delayMinNs: 40 * nsPerMs, delayMeanNs: 0, reorderPer10k: 0 },
-      member: { messageBytesMax: 1 },
       workload: oneRegister(5, 400),
       *nemesis(story) {
         const first = yield* story.untilLeader();
@@ -69,7 +69,7 @@ const respondBeforeFsync: PlantedBug = {
     'A member sends its votes and append acknowledgements, and counts its own, when it has written the entries and the vote, without waiting for the sync. The page cache forgets with the power. After a crash the member knows nothing of a vote it gave, and can give it to another in the same term; nor of entries that a leader counted as stored here.',
   guarantee:
     'An acknowledged write survives the crash of a majority (Raft thesis 3.8: persist before answering).',
-  check: "committed entries are on a quorum's disks",
+  check: 'raft/commit-quorum',
   missed:
     'Without it the cluster looks healthy: the lost entry is gone from every log, and all members agree on the shorter history.',
   lesson: 'What leaves a member is a promise; nothing may leave before the disk has what it promises.',
@@ -80,8 +80,8 @@ const respondBeforeFsync: PlantedBug = {
     ],
     scenario: {
       name: 'bug-respond-before-fsync',
-      sentence: 'A follower with a slow disk loses power while the others write.',
-      members: 3,
+      description: 'A follower with a slow disk loses power while the others write.',
+      machines: { etcd: etcd({ members: 3 }) },
       clients: 6,
       durationMs: 2500,
       workload: oneRegister(3),
@@ -108,7 +108,7 @@ const selfCountedAtAppend: PlantedBug = {
   cause:
     'When a leader appends a proposal to its log in memory it notes at once that it holds the entry itself. In a cluster of one that is the whole quorum: the entry is committed before it is written, the state machine gets it in the same step, and the client hears of success. If the process ends before the log is saved, the write was never anywhere.',
   guarantee: 'What a client was told to be written is still there after a restart (etcd API, Durability).',
-  check: "committed entries are on a quorum's disks",
+  check: 'raft/commit-quorum',
   missed:
     'The member comes back with a log that is whole and a state that agrees with it; only the client remembers.',
   lesson: 'A leader is one more member whose disk has to answer, above all when it is the only one.',
@@ -119,8 +119,8 @@ const selfCountedAtAppend: PlantedBug = {
     ],
     scenario: {
       name: 'bug-self-counted-at-append',
-      sentence: 'The only member loses power just before it saves a write to its log, and starts again.',
-      members: 1,
+      description: 'The only member loses power just before it saves a write to its log, and starts again.',
+      machines: { etcd: etcd({ members: 1 }) },
       clients: 2,
       durationMs: 4000,
       workload: oneRegister(1),
@@ -148,7 +148,7 @@ const hardstateBeforeSnapshotRecord: PlantedBug = {
     'A member that was sent a snapshot writes two things into its log: a record that the log now starts behind the snapshot, and a hard state whose commit index lies at the snapshot. Written in the wrong order, a crash between them leaves a commit index beyond everything that the log holds, since the snapshot without its record does not count. The member can’t start any more; and a log that is read strictly, as here, is refused for that order alone.',
   guarantee:
     'Whatever moment the power fails in, what is on the disk is a state that the member can start from (Raft thesis 3.8).',
-  check: 'a good disk is enough',
+  check: 'storage/healthy-disk',
   missed: 'The cluster goes on with the others; the member is one restart loop that nobody looks into.',
   lesson: 'Write first what later writes refer to: every prefix of what is written must make sense.',
   script: {
@@ -158,11 +158,10 @@ const hardstateBeforeSnapshotRecord: PlantedBug = {
     ],
     scenario: {
       name: 'bug-hardstate-before-snapshot-record',
-      sentence: 'A follower that was cut off is sent a snapshot, loses power, and reads its log again.',
-      members: 3,
+      description: 'A follower that was cut off is sent a snapshot, loses power, and reads its log again.',
+      machines: { etcd: etcd({ members: 3, snapshotCount: 20, catchUpEntries: 5 }) },
       clients: 6,
       durationMs: 5000,
-      member: { snapshotCount: 20, catchUpEntries: 5 },
       workload: oneRegister(3),
       *nemesis(story) {
         yield* story.untilLeader();
@@ -191,7 +190,7 @@ const pageCountsAsAll: PlantedBug = {
     'Committed entries are handed to the state machine in pages of limited size. When a page has been handed out, raft notes how far it got by the commit index and not by the last entry of the page. What lies between is neither handed out again nor missed by raft: it counts as applied.',
   guarantee:
     'Every member applies every committed entry, in the order of the log (Raft paper, State Machine Safety).',
-  check: 'no member panics',
+  check: 'etcd/no-panic',
   missed:
     'The applier here insists on every index; one that takes what it is given has a hole in its state, and only a comparison of the members’ data would tell.',
   lesson: 'Note what was done, not what was to be done.',
@@ -202,11 +201,10 @@ const pageCountsAsAll: PlantedBug = {
     ],
     scenario: {
       name: 'bug-page-counts-as-all',
-      sentence: 'A follower loses power and has more to apply, when it is back, than one page holds.',
-      members: 3,
+      description: 'A follower loses power and has more to apply, when it is back, than one page holds.',
+      machines: { etcd: etcd({ members: 3, messageBytesMax: 1000 }) },
       clients: 3,
       durationMs: 3000,
-      member: { messageBytesMax: 1000 },
       workload: oneRegister(3),
       *nemesis(story) {
         yield* story.untilLeader();
@@ -230,7 +228,7 @@ const heartbeatCommitUnclipped: PlantedBug = {
   cause:
     'An append says after which entry it belongs, so its receiver knows that the logs match up to there before it believes the commit index. A heartbeat says nothing of the kind. Unless the leader clips the commit index to what the follower is known to hold, a follower that lags, or whose log has another leader’s tail, takes entries for committed that it does not have or that are not the committed ones.',
   guarantee: 'No two members apply different entries at one index (Raft paper, State Machine Safety).',
-  check: 'no member panics',
+  check: 'etcd/no-panic',
   missed:
     'With logs that match, heartbeats are harmless; the wrong commit index is in the one message that no comparison precedes.',
   lesson: 'A commit index means something only together with a log that is known to match.',
@@ -241,8 +239,8 @@ const heartbeatCommitUnclipped: PlantedBug = {
     ],
     scenario: {
       name: 'bug-heartbeat-commit-unclipped',
-      sentence: 'A follower is cut off for a moment while the others write, and hears a heartbeat first.',
-      members: 3,
+      description: 'A follower is cut off for a moment while the others write, and hears a heartbeat first.',
+      machines: { etcd: etcd({ members: 3 }) },
       clients: 6,
       durationMs: 2500,
       workload: oneRegister(3),
@@ -270,7 +268,7 @@ const snapshotLeftByAckOnly: PlantedBug = {
   cause:
     'While a follower is sent a snapshot, the leader sends it nothing else. With this bug the leader goes on waiting until the follower acknowledges the snapshot’s index: neither the report that the snapshot has arrived nor an acknowledgement from which the log could go on ends the wait. If that one acknowledgement is lost, nothing will ever make the follower send another.',
   guarantee: 'A follower that is up and connected catches up (Raft paper 5.3: the leader retries for ever).',
-  check: 'nobody stands still without a reason',
+  check: 'etcd/liveness',
   missed:
     'A quorum goes on without the follower, every request is answered; it merely never gets another entry, until the leader changes.',
   lesson: 'A wait for one message is a deadlock in a network that may lose it.',
@@ -283,11 +281,10 @@ const snapshotLeftByAckOnly: PlantedBug = {
     ],
     scenario: {
       name: 'bug-snapshot-left-by-ack-only',
-      sentence: 'A follower that was cut off is sent a snapshot, and what it says when it has it is lost.',
-      members: 3,
+      description: 'A follower that was cut off is sent a snapshot, and what it says when it has it is lost.',
+      machines: { etcd: etcd({ members: 3, snapshotCount: 20, catchUpEntries: 5 }) },
       clients: 3,
       durationMs: 6000,
-      member: { snapshotCount: 20, catchUpEntries: 5 },
       workload: oneRegister(3),
       *nemesis(story) {
         const leader = yield* story.untilLeader();

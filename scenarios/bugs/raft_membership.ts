@@ -1,4 +1,5 @@
 /** Bugs of raft’s terms and changes of the membership: two majorities without a common member, or none at all. */
+import { etcd } from '../../sim/services/etcd/service.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { expectingAnswers, judgeAnswers } from '../workloads/answers.ts';
 import type { PlantedBug } from './planted_bug.ts';
@@ -13,7 +14,7 @@ const silentToLowerLeader: PlantedBug = {
   cause:
     'A member that raised its term while it was cut off comes back among others that have a leader in a lower term. Its messages do not depose that leader, because followers who hear from a leader do not listen to candidates. So it has to answer the leader’s messages, for all that they are of a lower term: the answer’s term makes the leader step down, and everybody meets in a later term. With this bug it drops them, and stays outside for as long as the leader lives.',
   guarantee: 'A member that is up and connected takes part again (Raft thesis 4.2.3, 9.6: liveness).',
-  check: 'members agree in the end',
+  check: 'etcd/convergence',
   missed: 'A quorum serves every client; the member is up, connected, and gets nothing any more.',
   lesson: 'Whoever refuses to be disturbed must still be told that it is behind.',
   script: {
@@ -24,9 +25,9 @@ const silentToLowerLeader: PlantedBug = {
     ],
     scenario: {
       name: 'bug-silent-to-lower-leader',
-      sentence:
+      description:
         'The leader hands over to a member that is cut off as soon as it has raised its term, and comes back to a leader of a lower one.',
-      members: 3,
+      machines: { etcd: etcd({ members: 3 }) },
       clients: 6,
       durationMs: 4000,
       workload: oneRegister(3),
@@ -57,7 +58,7 @@ const silentToLowerPrevote: PlantedBug = {
     'Pre-votes raise nobody’s term, so members can wait for each other in different terms: one with a higher term and a shorter log, which nobody elects, and one with the longer log, whose pre-vote asks about a term that the first has passed already. A refusal would tell it the term it needs. With this bug it gets no answer, asks for ever, and nobody leads.',
   guarantee:
     'When a quorum is up and connected, somebody is elected within a bounded time (Raft thesis 9.6: liveness).',
-  check: 'nobody stands still without a reason',
+  check: 'etcd/liveness',
   missed: 'No promise about data is broken. Only a check that asks for progress sees that nothing happens.',
   lesson: 'Silence is no answer: refuse, and say why.',
   script: {
@@ -68,9 +69,9 @@ const silentToLowerPrevote: PlantedBug = {
     ],
     scenario: {
       name: 'bug-silent-to-lower-prevote',
-      sentence:
+      description:
         'A follower raises its term while the leader stands still, and misses what the others write then; when the leader ends, the two that are left need each other.',
-      members: 3,
+      machines: { etcd: etcd({ members: 3 }) },
       clients: 3,
       durationMs: 10_000,
       workload: oneRegister(3),
@@ -105,7 +106,7 @@ const twoPendingConfChanges: PlantedBug = {
   cause:
     'A leader appends a change of the membership although an earlier one is not applied yet. Each alone changes one voter, so that old and new majorities have a member in common; both together change two. A leader that has applied both and a member that has applied none can find majorities without a common member: two leaders commit different entries.',
   guarantee: 'An entry committed in a term is in the log of every later leader (Raft thesis 4.1).',
-  check: 'leader completeness',
+  check: 'raft/leader-completeness',
   missed:
     'Both changes pass, all members list the same members. The overlap is missing only for the time between commit and apply.',
   lesson: 'One change at a time means applied, not proposed.',
@@ -117,10 +118,9 @@ const twoPendingConfChanges: PlantedBug = {
     ],
     scenario: {
       name: 'bug-two-pending-conf-changes',
-      sentence:
+      description:
         'Two machines are added at the same moment; the leader makes both voters and goes on with them, while the others know of neither.',
-      members: 3,
-      spares: 2,
+      machines: { etcd: etcd({ members: 3, spares: 2 }) },
       clients: 3,
       durationMs: 12_000,
       links: { delayMinNs: 40 * nsPerMs, delayMeanNs: 0, reorderPer10k: 0 },
@@ -158,7 +158,7 @@ const newLeaderForgetsConfChange: PlantedBug = {
   cause:
     'A change of the membership that an earlier leader appended may stand in the new leader’s log, neither committed nor applied. With this bug the new leader starts with a clean slate and takes another change at once. Both are then under way together, though each leader took only one, and old and new majorities need not have a member in common.',
   guarantee: 'An entry committed in a term is in the log of every later leader (Raft thesis 4.1).',
-  check: 'leader completeness',
+  check: 'raft/leader-completeness',
   missed: 'Neither leader broke the rule of one change at a time as far as it could remember.',
   lesson: 'What a rule is about must be read from the log, not from the memory of who leads now.',
   script: {
@@ -170,10 +170,9 @@ const newLeaderForgetsConfChange: PlantedBug = {
     ],
     scenario: {
       name: 'bug-new-leader-forgets-conf-change',
-      sentence:
+      description:
         'A leader begins to add a machine and stands still; its successor, with that change in its log, adds another one.',
-      members: 3,
-      spares: 2,
+      machines: { etcd: etcd({ members: 3, spares: 2 }) },
       clients: 3,
       durationMs: 14_000,
       links: { delayMinNs: 40 * nsPerMs, delayMeanNs: 0, reorderPer10k: 0 },
@@ -216,7 +215,7 @@ const ackBeforeConfChange: PlantedBug = {
   cause:
     'Raft counts a committed change as applied once it was handed out, while the state machine may get to it later. With this bug a member that does not lead sends its acknowledgements without waiting for that, so the leader goes on to the next change: the member now stands two changes behind, does not know it, and may campaign, and win, by a membership that has no member in common with the present majority.',
   guarantee: 'An entry committed in a term is in the log of every later leader (Raft thesis 4.1).',
-  check: 'leader completeness',
+  check: 'raft/leader-completeness',
   missed: 'On members that apply fast it never shows; it takes one that is slow at the wrong moment.',
   lesson: 'An acknowledgement says that one is ready for the next step; be ready before sending it.',
   script: {
@@ -227,9 +226,9 @@ const ackBeforeConfChange: PlantedBug = {
     ],
     scenario: {
       name: 'bug-ack-before-conf-change',
-      sentence:
+      description:
         'Both followers are removed, one after the other; neither has applied that when the leader goes on alone.',
-      members: 3,
+      machines: { etcd: etcd({ members: 3 }) },
       clients: 3,
       durationMs: 12_000,
       links: { delayMinNs: 40 * nsPerMs, delayMeanNs: 0, reorderPer10k: 0 },
@@ -262,7 +261,7 @@ const learnerRefusesVote: PlantedBug = {
   cause:
     'A learner that was promoted hears of it last: the change takes effect for those who applied it, and the new voter’s voice is counted in every quorum from then on. With this bug it refuses to vote until it has applied the change itself. If it is needed for the quorum there is no leader, and without a leader it never gets to apply the change.',
   guarantee: 'When a quorum is up and connected, somebody is elected within a bounded time (liveness).',
-  check: 'nobody stands still without a reason',
+  check: 'etcd/liveness',
   missed: 'Nothing wrong is ever said; the cluster just stands still with a majority of its voters running.',
   lesson: 'Who asks for a vote may know more of the membership than who is asked.',
   script: {
@@ -273,9 +272,8 @@ const learnerRefusesVote: PlantedBug = {
     ],
     scenario: {
       name: 'bug-learner-refuses-vote',
-      sentence: 'A learner is promoted without hearing of it, and the leader ends: its vote is needed.',
-      members: 2,
-      spares: 1,
+      description: 'A learner is promoted without hearing of it, and the leader ends: its vote is needed.',
+      machines: { etcd: etcd({ members: 2, spares: 1 }) },
       clients: 2,
       durationMs: 12_000,
       workload: oneRegister(2, 200),
@@ -309,16 +307,16 @@ const removalCommitsNothing: PlantedBug = {
     'When a voter is removed, what stood on too few members before may stand on enough now. The leader has to count again when it applies the change, since nothing else will make it: who has acknowledged does not acknowledge again. With this bug it does not, and what was proposed behind the change waits for the next proposal.',
   guarantee:
     'A request that a quorum of the members holds is answered without another one coming (Raft thesis 4.1: liveness).',
-  check: 'answers without further traffic',
+  check: 'etcd/prompt-responses',
   missed: 'Under load the next write brings the answer; only in a quiet cluster does somebody wait for ever.',
   lesson: 'Whatever changes a quorum must count it again.',
   script: {
     schedule: ['One of two members is removed while a write is under way.'],
     scenario: {
       name: 'bug-removal-commits-nothing',
-      sentence:
+      description:
         'One of two members is removed while a write is under way; nothing fails, and nobody else writes.',
-      members: 2,
+      machines: { etcd: etcd({ members: 2 }) },
       clients: 1,
       durationMs: 9000,
       links: { delayMinNs: 40 * nsPerMs, delayMeanNs: 0, reorderPer10k: 0 },
@@ -331,7 +329,7 @@ const removalCommitsNothing: PlantedBug = {
         yield* story.admin('removeMember', follower, story.leader());
       },
       sometimes: [],
-      judge: judgeAnswers,
+      check: judgeAnswers,
     },
     seed: '1',
     hunt: ['calm-changes'],
@@ -347,18 +345,16 @@ const messageToAnotherMember: PlantedBug = {
   cause:
     'A member is replaced by a new one at the same address, with an empty disk and an id of its own. The others still have the old member in their configuration and go on writing to that address. With this bug the new member does not look whom a message is for: it takes a heartbeat for the old member, with a commit index of a log that it has never had, for its own.',
   guarantee: 'No member finds itself in a state that its own assertions rule out (etcd: no panic).',
-  check: 'no member panics',
+  check: 'etcd/no-panic',
   missed: 'The others count the old member as failed and serve everybody; the replacement never comes up.',
   lesson: 'An address says where, not who.',
   script: {
     schedule: ['A follower is lost.', 'A new member is added, and started at the lost one’s address.'],
     scenario: {
       name: 'bug-message-to-another-member',
-      sentence:
+      description:
         'A member is lost, and a new one with an empty disk is started at its address, while the others still write to the old one.',
-      members: 3,
-      spares: 3,
-      sparesTakeOver: true,
+      machines: { etcd: etcd({ members: 3, spares: 3, sparesTakeOver: true }) },
       clients: 3,
       durationMs: 9000,
       workload: oneRegister(3, 100),

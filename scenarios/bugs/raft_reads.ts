@@ -1,4 +1,5 @@
 /** Bugs of reads that rest on raft, and of locks that rest on reads: answers from the past. */
+import { etcd } from '../../sim/services/etcd/service.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { judgeLock, lockWorkload } from '../workloads/recipes_lock.ts';
@@ -15,15 +16,15 @@ const localReads: PlantedBug = {
     'A member answers a read from what it has applied, without asking whether anybody leads. It may lag behind, or sit on the wrong side of a partition and not know that the others go on without it. etcd still offers such reads, but only to those who ask for them (serializable).',
   guarantee:
     'A read sees every write that was acknowledged before it began (etcd API, strict serializability).',
-  check: 'linearizability',
+  check: 'history/linearizability',
   missed: 'Every member agrees in the end, and every read returns something that was once written.',
   lesson: 'A read is a question to the cluster, not to a member.',
   script: {
     schedule: ['A follower is cut off from the other members, not from its client.'],
     scenario: {
       name: 'bug-local-reads',
-      sentence: 'A follower is cut off from the others while its client reads what theirs write.',
-      members: 3,
+      description: 'A follower is cut off from the others while its client reads what theirs write.',
+      machines: { etcd: etcd({ members: 3 }) },
       clients: 6,
       durationMs: 2500,
       workload: oneRegister(3),
@@ -49,7 +50,7 @@ const readBeforeCommit: PlantedBug = {
   cause:
     'A new leader has every committed entry in its log, but it does not know yet how far the log is committed: its commit index may lie behind what its predecessor told clients. With this bug it confirms reads at that index before an entry of its own term is committed, so they see the state before the last acknowledged writes.',
   guarantee: 'A read sees every write that was acknowledged before it began (Raft thesis 6.4).',
-  check: 'linearizability',
+  check: 'history/linearizability',
   missed: 'The state machine is right on every member; only the moment of the answer is wrong.',
   lesson: 'A new leader knows what is in its log, not yet how much of it is committed.',
   script: {
@@ -59,9 +60,9 @@ const readBeforeCommit: PlantedBug = {
     ],
     scenario: {
       name: 'bug-read-before-commit',
-      sentence:
+      description:
         'The leader is cut off before it could tell how far the log is committed, and its successor hears no acknowledgement for a while.',
-      members: 3,
+      machines: { etcd: etcd({ members: 3 }) },
       clients: 6,
       durationMs: 6000,
       links: { delayMinNs: 20 * nsPerMs, delayMeanNs: 0, reorderPer10k: 0 },
@@ -103,7 +104,7 @@ const readContextByBytes: PlantedBug = {
     'A leader makes sure that it still leads by heartbeats that carry a context, and takes an answer with that context, and with it all reads that were asked before, for confirmed. With this bug the context is the bytes that the asker chose. A request that comes twice, because it was asked again or the network doubled it, waits twice under the same bytes: an answer to the heartbeats of the first time, given when the leader still was one, confirms the second, and every read that came between them.',
   guarantee:
     'A read is answered only when a quorum has confirmed the leader after the read began (Raft thesis 6.4).',
-  check: 'linearizability',
+  check: 'history/linearizability',
   missed:
     'No log and no state is wrong anywhere, and the deposed leader steps down by itself a moment later.',
   lesson: 'An answer must name the question it belongs to, not one that looks the same.',
@@ -116,9 +117,9 @@ const readContextByBytes: PlantedBug = {
     ],
     scenario: {
       name: 'bug-read-context-by-bytes',
-      sentence:
+      description:
         'A leader that is not one any more is asked a read again, and hears an old answer to the heartbeats of the first time.',
-      members: 3,
+      machines: { etcd: etcd({ members: 3 }) },
       clients: 6,
       durationMs: 4000,
       /** The first three read, each at a member of its own; the others write. */
@@ -169,7 +170,7 @@ const leaseReads: PlantedBug = {
     'A leader that heard from a quorum lately answers reads without asking again, since the others wait at least an election timeout before they elect another. That counts ticks on two clocks, from two beginnings: a leader whose process stands still, whose clock is slow, or who looks for its quorum only now and then, believes in a lease that is over for everybody else, and answers with what was true before its successor’s writes.',
   guarantee:
     'A read sees every write that was acknowledged before it began (etcd API, strict serializability).',
-  check: 'reads are confirmed after they came',
+  check: 'raft/read-index',
   missed:
     'On healthy machines it is right every time, and faster; a benchmark can’t tell it from the right one.',
   lesson: 'A lease is a bet on clocks; a process can stand still between looking at one and answering.',
@@ -179,9 +180,9 @@ const leaseReads: PlantedBug = {
     ],
     scenario: {
       name: 'bug-lease-reads',
-      sentence:
+      description:
         'The leader is cut off from the others, not from its clients; another one is elected before its lease ends.',
-      members: 3,
+      machines: { etcd: etcd({ members: 3 }) },
       clients: 6,
       durationMs: 5000,
       workload: oneRegister(3),
@@ -207,7 +208,7 @@ const leaseWithoutCheckQuorum: PlantedBug = {
     'Reads by lease rest on a leader that steps down when it has not heard from a quorum for an election timeout. Without that check the lease has no end: a leader that is cut off goes on answering its clients from its own state for as long as the partition lasts, while the others elect another and go on writing.',
   guarantee:
     'A read sees every write that was acknowledged before it began (etcd API, strict serializability).',
-  check: 'linearizability',
+  check: 'history/linearizability',
   missed:
     'All clients of the cut-off leader get answers at once; that looks like availability, not like a fault.',
   lesson:
@@ -216,8 +217,8 @@ const leaseWithoutCheckQuorum: PlantedBug = {
     schedule: ['The leader is cut off from the other members, not from its client, and never finds out.'],
     scenario: {
       name: 'bug-lease-without-check-quorum',
-      sentence: 'The leader is cut off with its client, which goes on reading what it last knew.',
-      members: 3,
+      description: 'The leader is cut off with its client, which goes on reading what it last knew.',
+      machines: { etcd: etcd({ members: 3 }) },
       clients: 6,
       durationMs: 5000,
       workload: oneRegister(3),
@@ -243,7 +244,7 @@ const singletonReadsEarly: PlantedBug = {
     'Who is the only voter needs nobody’s confirmation, so its reads take a short cut. With this bug the short cut also leaves out the question whether an entry of the term is committed. After a restart the commit index is as old as the last hard state on the disk: until the new term’s first entry is stored, the reads see the state before the last acknowledged writes.',
   guarantee:
     'A read sees every write that was acknowledged before it began (etcd API, strict serializability).',
-  check: 'linearizability',
+  check: 'history/linearizability',
   missed: 'The write is not lost: it is in the log, and a moment later every read shows it.',
   lesson: 'Being alone spares the asking, not the knowing.',
   script: {
@@ -253,9 +254,9 @@ const singletonReadsEarly: PlantedBug = {
     ],
     scenario: {
       name: 'bug-singleton-reads-early',
-      sentence:
+      description:
         'The only member loses power after a write, and is read again while its slow disk opens the next term.',
-      members: 1,
+      machines: { etcd: etcd({ members: 1 }) },
       clients: 2,
       durationMs: 7000,
       workload: oneRegister(1),
@@ -284,7 +285,7 @@ const lockWithoutRecheck: PlantedBug = {
     'Whoever wants the lock puts a key attached to its lease, then waits until nobody’s key is before its own. With this bug it believes to hold the lock as soon as the last key before it is gone. But its own lease may have ended while it waited, and its own key with it: somebody who came later is first, too, and two hold the lock.',
   guarantee:
     'While a holder’s session is alive nobody else is told to hold the lock (etcd: concurrency.Mutex).',
-  check: 'one holder at a time',
+  check: 'lock/single-holder',
   missed:
     'etcd did everything right: each request is linearizable, each lease ended in its time. Only the lock’s users are harmed.',
   lesson: 'What was true before the wait has to be looked at again after it.',
@@ -295,9 +296,9 @@ const lockWithoutRecheck: PlantedBug = {
     ],
     scenario: {
       name: 'bug-lock-without-recheck',
-      sentence:
+      description:
         'Clients take turns with a lock; one is cut off while it asks whether anybody is before it, until its own lease has ended.',
-      members: 3,
+      machines: { etcd: etcd({ members: 3 }) },
       clients: 3,
       durationMs: 9000,
       links: { delayMinNs: 60 * nsPerMs, delayMeanNs: 0 },
@@ -310,7 +311,7 @@ const lockWithoutRecheck: PlantedBug = {
         story.heal();
       },
       sometimes: [],
-      judge: judgeLock,
+      check: judgeLock,
     },
     seed: '14',
     hunt: ['recipe-lock'],

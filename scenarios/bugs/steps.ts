@@ -2,7 +2,7 @@
 import { nodeId } from '../../core/base/ids.ts';
 import { bytes } from '../../core/client/keys.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Story } from '../../sim/faults/story.ts';
+import type { EtcdNemesis } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 
 /** Puts until it is acknowledged; returns the revision. Before the first leader nobody takes it. */
@@ -70,13 +70,13 @@ export function writer(key: string, pauseMs: number): Workload {
 }
 
 /** A follower other than n1, at which the first client began. */
-export function* pickFollower(story: Story): Script<number> {
+export function* pickFollower(story: EtcdNemesis): Script<number> {
   yield* story.sleep(servingMs + 500);
   return story.followers().find((member) => member !== 1) ?? 0;
 }
 
 /** Waits until the member has ended at an armed place, and starts it again a moment later. */
-export function* restartWhenEnded(story: Story, member: number): Script {
+export function* restartWhenEnded(story: EtcdNemesis, member: number): Script {
   yield* story.until(() => !story.isUp(member), 3000);
   yield* story.sleep(100);
   story.restart(member);

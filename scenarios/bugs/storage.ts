@@ -1,6 +1,7 @@
 /** Bugs of apply and of the database: what is saved together, what a restart finds, what every member must do alike. */
 import { bytes, prefixRange } from '../../core/client/keys.ts';
 import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import { etcd } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { disarmAlarms } from '../workloads/space.ts';
 import type { PlantedBug } from './planted_bug.ts';
@@ -28,7 +29,7 @@ const indexBeforeData: PlantedBug = {
     'The backend saves, in the same transaction as the data, up to which entry of the log that data goes; a restart applies what is behind. Here the position moves on when committed entries are handed to apply, not when the apply of each holds the batch lock. A commit that falls in between, such as the one that every compaction forces, writes the position of the last entry together with the data of an earlier one. After a crash the member takes the entries between them for applied and never applies them.',
   guarantee:
     'A member that starts again has the effects of every entry up to its consistent index (etcd: consistent_index; Raft paper, State Machine Safety).',
-  check: 'state machine safety',
+  check: 'raft/state-machine-safety',
   missed:
     'The member starts without a complaint and follows the leader: its log is whole, only its data lacks some entries, and nobody but a reader of that member can see it.',
   lesson: 'A position may be saved only together with what it is the position of.',
@@ -40,9 +41,9 @@ const indexBeforeData: PlantedBug = {
     ],
     scenario: {
       name: 'bug-index-before-data',
-      sentence:
+      description:
         'A follower that was away catches up on several entries at once, a compaction among them, and ends.',
-      members: 3,
+      machines: { etcd: etcd({ members: 3 }) },
       clients: 1,
       durationMs: 5000,
       *workload(client) {
@@ -79,7 +80,7 @@ const defragForgetsIndex: PlantedBug = {
   cause:
     'Every commit of the backend first lets a hook put the consistent index into the transaction. The commits that a defragmentation makes of what is pending take another way and leave the hook out: the data of the last entries are on the disk, the index beside them is that of the commit before. A member that ends then applies those entries a second time, and each write gets a second revision.',
   guarantee: 'Every entry takes effect once on every member (etcd: consistent_index).',
-  check: 'state machine safety',
+  check: 'raft/state-machine-safety',
   missed:
     'The keys have the right values; only their revisions and versions have drifted, and members are compared by hash seldom or never.',
   lesson: 'What must be in every commit belongs to the one place that all commits pass.',
@@ -91,8 +92,8 @@ const defragForgetsIndex: PlantedBug = {
     ],
     scenario: {
       name: 'bug-defrag-forgets-index',
-      sentence: 'A member is defragmented just after it was written to, and ends in the middle of it.',
-      members: 3,
+      description: 'A member is defragmented just after it was written to, and ends in the middle of it.',
+      machines: { etcd: etcd({ members: 3 }) },
       clients: 1,
       durationMs: 4000,
       *workload(client) {
@@ -123,7 +124,7 @@ const indexOfOldBackend: PlantedBug = {
     'A follower that lags too far gets the leader’s database, which takes the place of its own. The position in memory is not read from the new database: it stays the old one’s, and the next commit writes it over the right one. Until the next entry is applied the new database says that it holds less than it does; a member that starts from it looks for a received database that is not there any more, or applies entries twice.',
   guarantee:
     'After a snapshot the consistent index is at least that of the snapshot (etcd: consistent_index never goes back).',
-  check: 'consistent index',
+  check: 'etcd/consistent-index',
   missed:
     'The next entry puts the index right in memory; only an end of the process within that short time makes anything of it.',
   lesson: 'State that describes a file has to be replaced together with the file.',
@@ -134,11 +135,10 @@ const indexOfOldBackend: PlantedBug = {
     ],
     scenario: {
       name: 'bug-index-of-old-backend',
-      sentence: 'A follower is cut off until only a snapshot can bring it back.',
-      members: 3,
+      description: 'A follower is cut off until only a snapshot can bring it back.',
+      machines: { etcd: etcd({ members: 3, snapshotCount: 20, catchUpEntries: 3 }) },
       clients: 1,
       durationMs: 4200,
-      member: { snapshotCount: 20, catchUpEntries: 3 },
       workload: writer('a', 6),
       *nemesis(story) {
         const away = yield* pickFollower(story);
@@ -147,7 +147,10 @@ const indexOfOldBackend: PlantedBug = {
         story.heal();
       },
       sometimes: [
-        { goal: 'a snapshot replaced a member’s state', when: (facts) => facts.snapshotsInstalled > 0 },
+        {
+          goal: 'a snapshot replaced a member’s state',
+          when: ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
+        },
       ],
     },
     seed: '1',
@@ -164,7 +167,7 @@ const txnReadsSkipped: PlantedBug = {
   cause:
     'Nobody waits for the answer of a txn but the member that proposed it, so the other members leave out its reads, to save the work. One of the reads asks for a compacted revision, for which the whole txn has to fail. The member that read it refuses the txn; the others, which did not look, do its puts.',
   guarantee: 'Equal entries have equal effects on all members (Raft paper, State Machine Safety).',
-  check: 'state machine safety',
+  check: 'raft/state-machine-safety',
   missed:
     'The client has been told of an error, as it should be. The members that did too much agree with each other, and they may be the majority.',
   lesson: 'A read that can fail is part of what decides; every member must do it.',
@@ -175,8 +178,8 @@ const txnReadsSkipped: PlantedBug = {
     ],
     scenario: {
       name: 'bug-txn-reads-skipped',
-      sentence: 'A txn puts a key and reads a revision that is compacted.',
-      members: 3,
+      description: 'A txn puts a key and reads a revision that is compacted.',
+      machines: { etcd: etcd({ members: 3 }) },
       clients: 1,
       durationMs: 3000,
       *workload(client) {
@@ -208,7 +211,7 @@ const partialTxn: PlantedBug = {
   cause:
     'A txn is carried out operation by operation. When one of them turns out to be impossible, because it reads a compacted revision or names a lease that does not exist, the txn answers with an error; but the puts before it have been done by then, and the transaction of the backend is ended like any other and keeps them.',
   guarantee: 'A txn takes effect as a whole or not at all (etcd API, atomicity).',
-  check: 'linearizability of the store',
+  check: 'store/linearizability',
   missed:
     'Members agree, for all of them do the same half; only the client that was told of an error sees that something happened.',
   lesson: 'Find out whether all of it can be done before any of it is.',
@@ -220,8 +223,8 @@ const partialTxn: PlantedBug = {
     ],
     scenario: {
       name: 'bug-partial-txn',
-      sentence: 'A txn puts a key, and a second one under a lease that does not exist.',
-      members: 1,
+      description: 'A txn puts a key, and a second one under a lease that does not exist.',
+      machines: { etcd: etcd({ members: 1 }) },
       clients: 1,
       durationMs: 3000,
       *workload(client) {
@@ -256,7 +259,7 @@ const defragRacesSnapshot: PlantedBug = {
   cause:
     'A defragmentation copies the database into a new file and gives it the database’s name when the copy is durable. Meanwhile a snapshot from the leader is installed, whose database takes the same name. Nothing keeps the two apart: the defragmentation comes to its end all the same and puts the copy of the old database in the place of the new one, while the member goes on writing pages of the new one.',
   guarantee: 'A member whose disk kept everything can always start again and go on (etcd: durability).',
-  check: 'a good disk is enough',
+  check: 'storage/healthy-disk',
   missed:
     'The running member answers from memory and is right. The damage shows at its next start, long after, and looks like a fault of the disk.',
   lesson: 'Who replaces a file has to hold the lock of everybody who may replace it.',
@@ -268,11 +271,11 @@ const defragRacesSnapshot: PlantedBug = {
     ],
     scenario: {
       name: 'bug-defrag-races-snapshot',
-      sentence: 'A follower with a slow disk is defragmented again and again while it installs a snapshot.',
-      members: 3,
+      description:
+        'A follower with a slow disk is defragmented again and again while it installs a snapshot.',
+      machines: { etcd: etcd({ members: 3, snapshotCount: 20, catchUpEntries: 3 }) },
       clients: 4,
       durationMs: 6000,
-      member: { snapshotCount: 20, catchUpEntries: 3 },
       *workload(client) {
         yield* client.sleep(servingMs);
         if (client.number === 1) return yield* putNew(client, 'a', 1000, 'x'.repeat(1000));
@@ -293,7 +296,10 @@ const defragRacesSnapshot: PlantedBug = {
         yield* story.bounce(laggard, 200);
       },
       sometimes: [
-        { goal: 'a snapshot replaced a member’s state', when: (facts) => facts.snapshotsInstalled > 0 },
+        {
+          goal: 'a snapshot replaced a member’s state',
+          when: ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
+        },
       ],
     },
     seed: '6',
@@ -310,7 +316,7 @@ const snapshotReleasedEarly: PlantedBug = {
   cause:
     'The database of a snapshot arrives before raft hears of the snapshot, and is opened when the snapshot’s record is in the log. When a second snapshot arrives in between, the databases of older ones are removed as of no further use. Nobody has noted that the first is still to be opened: its installation finds no file.',
   guarantee: 'A member whose disk kept everything can always go on (etcd: no panic).',
-  check: 'a good disk is enough',
+  check: 'storage/healthy-disk',
   missed:
     'It takes two snapshots within the time of one installation, as on a slow disk; the member ends, starts again, and by then everything is in order.',
   lesson: 'A file that somebody is going to open is in use from the moment that this is decided.',
@@ -321,12 +327,11 @@ const snapshotReleasedEarly: PlantedBug = {
     ],
     scenario: {
       name: 'bug-snapshot-released-early',
-      sentence:
+      description:
         'A follower with a slow disk needs so long for a snapshot that the leader sends it another one.',
-      members: 3,
+      machines: { etcd: etcd({ members: 3, snapshotCount: 20, catchUpEntries: 3 }) },
       clients: 1,
       durationMs: 6500,
-      member: { snapshotCount: 20, catchUpEntries: 3 },
       workload: writer('a', 2),
       *nemesis(story) {
         const away = yield* pickFollower(story);
@@ -336,7 +341,10 @@ const snapshotReleasedEarly: PlantedBug = {
         story.heal();
       },
       sometimes: [
-        { goal: 'a snapshot replaced a member’s state', when: (facts) => facts.snapshotsInstalled > 0 },
+        {
+          goal: 'a snapshot replaced a member’s state',
+          when: ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
+        },
       ],
     },
     seed: '1',
@@ -362,7 +370,7 @@ const quotaRefusesAtApply: PlantedBug = {
   cause:
     'A put that does not fit the quota is refused when it is applied, by each member for itself, instead of being done everywhere and followed by an alarm through the log. But the size of the database is not part of the replicated state: it depends on when a member commits, how its pages are filled and when somebody defragmented it. Members close to the quota decide differently about the same entry.',
   guarantee: 'Equal entries have equal effects on all members (Raft paper, State Machine Safety).',
-  check: 'state machine safety',
+  check: 'raft/state-machine-safety',
   missed:
     'It happens only within a few pages of the quota; then a member refuses for good, and who reads from it takes the old values for the present ones.',
   lesson: 'Apply may depend on the log and on nothing else.',
@@ -374,12 +382,11 @@ const quotaRefusesAtApply: PlantedBug = {
     ],
     scenario: {
       name: 'bug-quota-refuses-at-apply',
-      sentence:
+      description:
         'One member of three is defragmented, and values are written that the others have no room for.',
-      members: 3,
+      machines: { etcd: etcd({ members: 3, quotaBytes: 165 * 1024 }) },
       clients: 1,
       durationMs: 5000,
-      member: { quotaBytes: 165 * 1024 },
       *workload(client) {
         yield* client.sleep(2500);
         yield* surelyPut(client, 'a');
@@ -412,7 +419,7 @@ const promotionNotSaved: PlantedBug = {
     'A new member joins as a learner and is promoted when it has caught up. The promotion is made in raft and in the membership in memory. What is saved of the member is written only if nothing is saved of it yet, so its record still calls it a learner. After the next snapshot a member that starts reads that record, and its list of the members is at odds with raft’s configuration.',
   guarantee:
     'The membership is replicated: as of one entry all members know the same voters and learners, also after a restart.',
-  check: 'one membership',
+  check: 'raft/membership-agreement',
   missed:
     'Votes are counted by raft’s configuration, which is right. The wrong list shows when somebody adds the next learner, or upgrades.',
   lesson: 'A change is saved when the saved state says it, not when the memory does.',
@@ -424,12 +431,10 @@ const promotionNotSaved: PlantedBug = {
     ],
     scenario: {
       name: 'bug-promotion-not-saved',
-      sentence: 'A learner is promoted, a snapshot is taken, and a member starts again.',
-      members: 3,
-      spares: 1,
+      description: 'A learner is promoted, a snapshot is taken, and a member starts again.',
+      machines: { etcd: etcd({ members: 3, spares: 1, snapshotCount: 20, catchUpEntries: 3 }) },
       clients: 1,
       durationMs: 16_000,
-      member: { snapshotCount: 20, catchUpEntries: 3 },
       workload: writer('a', 50),
       *nemesis(story) {
         yield* story.untilLeader();
@@ -460,7 +465,7 @@ const deletesHiddenFromReaders: PlantedBug = {
     'What was written since the last commit is kept in a buffer, which readers look at before they look at the database. Puts go into it, deletes do not: until the next commit readers find the deleted key in the database, while the write transaction does not see it any more. Whoever decides by what a reader says decides by the past: a removed member’s address is refused as taken, a deleted user still has a password.',
   guarantee:
     'What a transaction has written, and has removed, every later read sees (etcd API, durability and isolation).',
-  check: 'no member panics',
+  check: 'etcd/no-panic',
   missed:
     'It lasts a tenth of a second and mends itself; keys are not deleted from the database but marked, so that only leases, members, users and alarms are concerned.',
   lesson: 'A cache of changes has to hold the removals, too.',
@@ -468,8 +473,8 @@ const deletesHiddenFromReaders: PlantedBug = {
     schedule: ['A lease is granted, and its record committed.', 'It is revoked: its record is deleted.'],
     scenario: {
       name: 'bug-deletes-hidden-from-readers',
-      sentence: 'A lease is granted and revoked.',
-      members: 1,
+      description: 'A lease is granted and revoked.',
+      machines: { etcd: etcd({ members: 1 }) },
       clients: 1,
       durationMs: 3000,
       *workload(client) {
@@ -496,7 +501,7 @@ const emptiedBufferReturns: PlantedBug = {
   cause:
     'The buffer of writes that are not committed yet is emptied by a commit and used again: its count is 0, its slots still hold what they held. When a transaction ends that wrote to other buckets only, nothing is merged into the buffer of the keys, and removing doubles afterwards leaves it with a count of 1: its first slot has come back. Readers look into the buffer and into the database, and nobody expects a revision in both, so that they are given that revision twice.',
   guarantee: 'A watch is given every event once (etcd API, unique).',
-  check: 'watch: unique',
+  check: 'watch/unique',
   missed:
     'The state is right, and so are reads by key; only who reads the history, as a watch from the past does, is given an event twice.',
   lesson: 'Emptying a container by its count leaves its contents to whoever forgets to ask for the count.',
@@ -508,8 +513,8 @@ const emptiedBufferReturns: PlantedBug = {
     ],
     scenario: {
       name: 'bug-emptied-buffer-returns',
-      sentence: 'While leases are granted, somebody watches a key from the past.',
-      members: 1,
+      description: 'While leases are granted, somebody watches a key from the past.',
+      machines: { etcd: etcd({ members: 1 }) },
       clients: 2,
       durationMs: 3500,
       *workload(client) {

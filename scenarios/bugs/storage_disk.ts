@@ -1,17 +1,18 @@
 /** Bugs of the log on the disk: what a power failure may leave of it, and in which order things become durable. */
 import { nodeId } from '../../core/base/ids.ts';
 import { bytes } from '../../core/client/keys.ts';
-import type { Scenario, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import type { PlantedBug } from './planted_bug.ts';
 import { pickFollower, putNew, restartWhenEnded, servingMs, untilMs, writer } from './steps.ts';
 
 /** A follower loses power at this place of a commit of its database, and starts again. */
-function halfCommitted(name: string, site: 'beforeSyncDataPages' | 'beforeSyncMetaPage'): Scenario {
+function halfCommitted(name: string, site: 'beforeSyncDataPages' | 'beforeSyncMetaPage'): EtcdScenario {
   return {
     name,
-    sentence: 'A follower loses power in the middle of a commit of its database.',
-    members: 3,
+    description: 'A follower loses power in the middle of a commit of its database.',
+    machines: { etcd: etcd({ members: 3 }) },
     clients: 1,
     durationMs: 4500,
     workload: writer('a', 10),
@@ -34,7 +35,7 @@ const logCutAtAnyDamage: PlantedBug = {
     'A crash can leave the last record of the log half written; at the next start it is cut off, because nobody can have been told of it. Here every record that does not fit its checksum is taken for such a torn tail. A bit that flipped in the middle of the log cuts off all entries behind it, which were synced and acknowledged long ago, and the member goes on with the shorter log as if it had never had more.',
   guarantee:
     'What a member acknowledged is on its disk after a restart, or the member does not start (Raft thesis 3.8).',
-  check: 'promises outlive a crash',
+  check: 'raft/durable-state',
   missed:
     'The leader sends the entries again and all is well, unless the members that forgot are a majority: then acknowledged writes are gone.',
   lesson: 'A repair needs a reason to believe that it repairs what a crash can do.',
@@ -45,8 +46,8 @@ const logCutAtAnyDamage: PlantedBug = {
     ],
     scenario: {
       name: 'bug-log-cut-at-any-damage',
-      sentence: 'A bit of a follower’s log flips, and the follower starts again.',
-      members: 3,
+      description: 'A bit of a follower’s log flips, and the follower starts again.',
+      machines: { etcd: etcd({ members: 3 }) },
       clients: 1,
       durationMs: 4500,
       workload: writer('a', 20),
@@ -72,7 +73,7 @@ const tornTailIsFatal: PlantedBug = {
   cause:
     'When the power goes, a record that was being written may be on the disk in part: some of its sectors are there, others are zero. Nothing was promised about it, and cutting it off is right. Here the checksum decides alone: the record is damage, and the member refuses to start, although its disk has kept every promise.',
   guarantee: 'A member whose disk kept everything can always start again (etcd: WAL repair).',
-  check: 'a good disk is enough',
+  check: 'storage/healthy-disk',
   missed:
     'The others go on, and the member looks like one with a broken disk; after a power failure of the whole room it may be all of them.',
   lesson: 'What a crash may leave is part of the format.',
@@ -84,8 +85,8 @@ const tornTailIsFatal: PlantedBug = {
     ],
     scenario: {
       name: 'bug-torn-tail-is-fatal',
-      sentence: 'The power goes while a follower writes its log.',
-      members: 3,
+      description: 'The power goes while a follower writes its log.',
+      machines: { etcd: etcd({ members: 3 }) },
       clients: 1,
       durationMs: 4500,
       workload: writer('x'.repeat(600), 20),
@@ -95,7 +96,9 @@ const tornTailIsFatal: PlantedBug = {
         yield* story.sleep(300);
         yield* story.bounce(victim, 100, 'tear');
       },
-      sometimes: [{ goal: 'a torn tail was cut off', when: (facts) => facts.repairedBytes > 0 }],
+      sometimes: [
+        { goal: 'a torn tail was cut off', when: ({ services }) => services.etcd.facts.repairedBytes > 0 },
+      ],
     },
     seed: '12',
     hunt: ['power-failure', 'crash-storm'],
@@ -122,7 +125,7 @@ const logChainPerFile: PlantedBug = {
   cause:
     'The checksums of the log form one chain: each file begins with the value that the file before ended with, so that a file which lost its last records does not fit the one that follows. Here each file is judged by itself. When the disk has lost the end of a file, the reader takes the zeros there for the file’s end and goes on with the next one. If the lost records had replaced older entries of a deposed leader, the older ones are back, in the middle of the log.',
   guarantee: 'Two logs with the same entry are the same up to there (Raft paper, Log Matching).',
-  check: 'log matching',
+  check: 'raft/log-matching',
   missed:
     'Indexes follow each other without a gap and every record fits its checksum; raft compares the end of logs only.',
   lesson: 'A checksum of parts says nothing about the whole; chain them.',
@@ -135,11 +138,11 @@ const logChainPerFile: PlantedBug = {
     ],
     scenario: {
       name: 'bug-log-chain-per-file',
-      sentence: 'The disk of a deposed leader loses the end of one file of the log, and keeps the next file.',
-      members,
+      description:
+        'The disk of a deposed leader loses the end of one file of the log, and keeps the next file.',
+      machines: { etcd: etcd({ members, walSegmentBytes: 4096 }) },
       clients: 3,
       durationMs: 10_000,
-      member: { walSegmentBytes: 4096 },
       *workload(client) {
         yield* client.sleep(servingMs);
         const leader = yield* leaderOf(client);
@@ -183,7 +186,7 @@ const renameNotSynced: PlantedBug = {
     'A file of the log, and the log’s directory at first, is made under a temporary name and renamed when its bytes are durable. A name is a part of its directory, which has to be synced for itself; here it is not. All syncs of the file succeed, entries are acknowledged, and a power loss takes the name: the log is gone, or ends with the file before.',
   guarantee:
     'What a member acknowledged is on its disk after a restart (POSIX: fsync of the directory; Raft thesis 3.8).',
-  check: 'a good disk is enough',
+  check: 'storage/healthy-disk',
   missed:
     'A process that ends and a machine that goes on lose nothing: killing members never shows it, and most file systems write names within seconds.',
   lesson: 'Bytes and names are made durable separately.',
@@ -195,8 +198,8 @@ const renameNotSynced: PlantedBug = {
     ],
     scenario: {
       name: 'bug-rename-not-synced',
-      sentence: 'A member loses power for the first time in its life.',
-      members: 3,
+      description: 'A member loses power for the first time in its life.',
+      machines: { etcd: etcd({ members: 3 }) },
       clients: 1,
       durationMs: 4500,
       workload: writer('a', 20),
@@ -220,7 +223,7 @@ const logReopensAtStart: PlantedBug = {
   cause:
     'After a restart the log has been read to its end, and the next record belongs there. The file is opened anew for writing and the place is not carried over: new records overwrite the first ones of the file. The member works as before, because its log is in memory; what its disk holds is a log whose beginning is a later part of itself.',
   guarantee: 'A member whose disk kept everything can always start again (etcd: durability).',
-  check: 'a good disk is enough',
+  check: 'storage/healthy-disk',
   missed: 'One restart shows nothing. It takes a second one to read what was written after the first.',
   lesson: 'A test that restarts once tests reading; one that restarts twice tests writing.',
   script: {
@@ -231,8 +234,8 @@ const logReopensAtStart: PlantedBug = {
     ],
     scenario: {
       name: 'bug-log-reopens-at-start',
-      sentence: 'A member starts again, writes, and starts again.',
-      members: 3,
+      description: 'A member starts again, writes, and starts again.',
+      machines: { etcd: etcd({ members: 3 }) },
       clients: 1,
       durationMs: 5000,
       workload: writer('a', 20),
@@ -258,7 +261,7 @@ const metaBeforeData: PlantedBug = {
   cause:
     'A commit of the database writes new pages, syncs them, then writes the meta page that names the new root, and syncs that. Here the order is turned round: the meta page first. A power loss between the two leaves a meta page that is valid in itself and points to pages that were never written, while the pages of the state before are free to be used.',
   guarantee: 'A commit is there as a whole or not at all (bbolt: ACID).',
-  check: 'a good disk is enough',
+  check: 'storage/healthy-disk',
   missed:
     'The window is one sync wide. Only a loss of what was not synced shows it; ending the process alone does not.',
   lesson: 'Write what is pointed to, sync, then write the pointer.',
@@ -284,7 +287,7 @@ const pageFreedEarly: PlantedBug = {
     'A transaction that replaces a page gives the old one up. Others may still need it: readers of the state before, and a start after a power loss, which falls back to that state as long as the new meta page is not durable. Here a page that a transaction gives up is free at once, and the same commit writes something else there. If the power goes before the commit’s end, the state to fall back to has been overwritten.',
   guarantee:
     'A page freed by a transaction is used again only when no state before it is needed (bbolt: ACID).',
-  check: 'a good disk is enough',
+  check: 'storage/healthy-disk',
   missed:
     'Every commit that comes to its end is right. Members here read a state within one step, so the reader that is left is the next start after a crash.',
   lesson:

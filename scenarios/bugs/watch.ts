@@ -1,7 +1,7 @@
 /** Bugs of watches, and of compactions and restarts that take events from them. */
 import { bytes } from '../../core/client/keys.ts';
-import type { Scenario, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Story } from '../../sim/faults/story.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import type { PlantedBug } from './planted_bug.ts';
 import { keepPutting, nothing, surelyPut, surelyPutAll, untilThere } from './steps.ts';
@@ -23,7 +23,7 @@ function watchersAndWriter(startRevision: number): Workload {
 }
 
 /** A follower that the writer does not talk to is away until the log that it lacks is gone. Its clients stay with it. */
-function* awayUntilSnapshot(story: Story): Script {
+function* awayUntilSnapshot(story: EtcdNemesis): Script {
   yield* story.sleep(servingMs + 300);
   const [away = 0] = story.followers().filter((member) => member !== 1);
   story.isolate(away);
@@ -31,24 +31,19 @@ function* awayUntilSnapshot(story: Story): Script {
   story.heal();
 }
 
-function behindSnapshot(
-  name: string,
-  sentence: string,
-  startRevision = 0,
-): Pick<Scenario, Exclude<keyof Scenario, 'windDownMs' | 'judge'>> {
+function behindSnapshot(name: string, sentence: string, startRevision = 0): EtcdScenario {
   return {
     name,
-    sentence,
-    members: 3,
+    description: sentence,
+    machines: { etcd: etcd({ members: 3, snapshotCount: 15, catchUpEntries: 2 }) },
     clients: writer,
     durationMs: 3800,
-    member: { snapshotCount: 15, catchUpEntries: 2 },
     workload: watchersAndWriter(startRevision),
     nemesis: awayUntilSnapshot,
     sometimes: [
       {
         goal: 'a snapshot replaced the member under its watchers',
-        when: (facts) => facts.snapshotsInstalled > 0,
+        when: ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
       },
     ],
   };
@@ -64,7 +59,7 @@ const watchProgressOvertakes: PlantedBug = {
     'A client may ask its watch stream how far it has been told everything. The answer was the store’s present revision, whatever the stream’s watchers had been given: one that began in the past, and was still waiting for its round through history, got its old events after a bookmark that counted them in. The right code answers only when every watcher of the stream is up to date, and queues the answer behind the events.',
   guarantee:
     'After a bookmark no event at or below its revision is left to come (etcd Watch API, bookmarkable).',
-  check: 'watch: bookmarkable',
+  check: 'watch/bookmarkable',
   missed:
     'No event is lost or doubled for a client that stays. One that breaks off and resumes from the bookmark never hears of what was still to come, and nothing on the server looks wrong.',
   lesson: 'A bookmark is an answer of the same stream: it must queue behind the events.',
@@ -76,8 +71,8 @@ const watchProgressOvertakes: PlantedBug = {
     ],
     scenario: {
       name: 'bug-watch-progress-overtakes',
-      sentence: 'A watch from the past is asked how far it is before its round has come.',
-      members: 1,
+      description: 'A watch from the past is asked how far it is before its round has come.',
+      machines: { etcd: etcd({ members: 1 }) },
       clients: 1,
       durationMs: 4000,
       *workload(client) {
@@ -104,7 +99,7 @@ const watchBackInTime: PlantedBug = {
     'A watcher that is up to date gets changes as they happen, and nothing noted on it that it had got them: the revision it needs next was moved on only for those whose channel was full. That went well until a snapshot replaced the store of a member that had been cut off: all its watchers were put back among those that read from history, each from the revision it began with or was last behind at, and heard everything since then a second time.',
   guarantee:
     'Events come in the order of their revisions, and each comes once (etcd Watch API, ordered and unique).',
-  check: 'watch: ordered',
+  check: 'watch/ordered',
   missed:
     'The store is right on every member. Only a client that listens at a member over the installation of a snapshot, on a stream that does not break, sees old events again.',
   lesson: 'What a watcher has been sent belongs to the watcher, not to the store it reads.',
@@ -155,7 +150,7 @@ const watchSkipsStarved: PlantedBug = {
     'A watcher that lags behind a compaction can’t be given all its events any more, so it is cancelled. If its channel was full just then, because the client reads slowly, the cancellation found no room; the round went on, moved the watcher to the present revision as if it had been served, and counted it as up to date. The right code leaves it where it is and offers the cancellation again in the next round.',
   guarantee:
     'The first event of a watch is the first change at or behind the revision it asked for, and none is left out after it, or the watch is cancelled (etcd Watch API, resumable and reliable).',
-  check: 'watch: resumable',
+  check: 'watch/resumable',
   missed:
     'Nothing looks wrong at the server: the watcher is alive, and its events are in order. A controller that mirrors keys keeps objects that were deleted long ago.',
   lesson:
@@ -169,8 +164,8 @@ const watchSkipsStarved: PlantedBug = {
     ],
     scenario: {
       name: 'bug-watch-skips-starved',
-      sentence: 'A client that does not read its stream asks on it for what was compacted.',
-      members: 1,
+      description: 'A client that does not read its stream asks on it for what was compacted.',
+      machines: { etcd: etcd({ members: 1 }) },
       clients: 2,
       durationMs: 6500,
       workload: (client) => (client.number === 1 ? listen(client) : write(client)),
@@ -197,7 +192,7 @@ const compactionForgetsRevision: PlantedBug = {
   cause:
     'A member that starts finds its present revision as the highest that is stored. A compaction up to the present revision removed even that one, if it was a delete; it then lived on only in the mark of a finished compaction. If the member ended after the removal and before that mark, the mark of what was asked for was not consulted, and the member took up its work at an earlier revision than it had told its clients. The right code counts both marks, and keeps a delete at the very revision of the compaction.',
   guarantee: 'The revision only grows (etcd KV API, revision).',
-  check: 'revisions',
+  check: 'history/revisions',
   missed:
     'The keys and their values are right. A revision that was given to one write is given to another again, which breaks caches, watches and compare-and-swap by revision.',
   lesson: 'What a deletion proves by having been there must be written down before it is removed.',
@@ -210,12 +205,16 @@ const compactionForgetsRevision: PlantedBug = {
     ],
     scenario: {
       name: 'bug-compaction-forgets-revision',
-      sentence: 'A member ends between the removals of a compaction and the note that they are done.',
-      members: 1,
+      description: 'A member ends between the removals of a compaction and the note that they are done.',
+      machines: {
+        etcd: etcd({
+          members: 1,
+          // The removals are done, and committed, in a step of their own.
+          compactionBatchLimit: 4,
+        }),
+      },
       clients: 1,
       durationMs: 4000,
-      // The removals are done, and committed, in a step of their own.
-      member: { compactionBatchLimit: 4 },
       *workload(client) {
         yield* surelyPutAll(client, ['a', 'b', 'c']);
         const deleted = yield* client.etcd.delete(bytes('c'));
@@ -246,7 +245,7 @@ const compactionDropsTombstone: PlantedBug = {
     'A compaction at a revision leaves that revision readable, and a watch may begin there. A key’s history up to it was cut down to the newest put, and a delete was taken for something that leaves nothing to read, so it was removed even if it happened at the very revision of the compaction. The right code drops only deletes from before.',
   guarantee:
     'A watch that begins at a revision that is not compacted hears of every change from there on (etcd Watch API, resumable).',
-  check: 'watch: resumable',
+  check: 'watch/resumable',
   missed:
     'Reads are right at every revision that may be asked for. Only a watch from exactly that revision misses exactly that event.',
   lesson: 'What a reader may ask for includes the boundary: “from here on” begins here.',
@@ -258,8 +257,8 @@ const compactionDropsTombstone: PlantedBug = {
     ],
     scenario: {
       name: 'bug-compaction-drops-tombstone',
-      sentence: 'A watch begins at the revision of a compaction, which deleted a key.',
-      members: 1,
+      description: 'A watch begins at the revision of a compaction, which deleted a key.',
+      machines: { etcd: etcd({ members: 1 }) },
       clients: 1,
       durationMs: 4000,
       *workload(client) {
@@ -293,7 +292,7 @@ const restartForgetsTombstone: PlantedBug = {
     'A start rebuilds the index of keys from the stored revisions, in order. If a compaction had already removed the puts of a key, the first that is seen of it is its delete; a delete of an unknown key was skipped. The compaction, taken up again, then found a stored delete that no key in the index wants, and removed it, although a watch may begin at it.',
   guarantee:
     'A watch that begins at a revision that is not compacted hears of every change from there on (etcd Watch API, resumable).',
-  check: 'watch: resumable',
+  check: 'watch/resumable',
   missed:
     'The key is gone either way, so all reads are right, and members that were not interrupted keep the delete: only this member’s watchers miss it.',
   lesson: 'A recovery must cope with everything that an interrupted clean-up can leave behind.',
@@ -306,13 +305,17 @@ const restartForgetsTombstone: PlantedBug = {
     ],
     scenario: {
       name: 'bug-restart-forgets-tombstone',
-      sentence:
+      description:
         'A member ends within a compaction that has removed a key’s puts and not looked at its delete.',
-      members: 1,
+      machines: {
+        etcd: etcd({
+          members: 1,
+          // Three revisions a step: the delete comes in the second.
+          compactionBatchLimit: 3,
+        }),
+      },
       clients: 1,
       durationMs: 5000,
-      // Three revisions a step: the delete comes in the second.
-      member: { compactionBatchLimit: 3 },
       *workload(client) {
         const { etcd } = client;
         yield* surelyPutAll(client, ['a', 'b', 'c', 'd']);
@@ -351,7 +354,7 @@ const watchFutureRewound: PlantedBug = {
   cause:
     'A watch may begin at a revision that is still to come; it counts as up to date and waits. When a snapshot replaced the store, it was put among those that read from history like all others, and the round that brought it up to date set the revision it waits for back to the next one. From then on it got every event, long before the revision it had asked for. The right code never lowers what a watcher waits for.',
   guarantee: 'No event comes from before the revision that a watch asked for (etcd Watch API).',
-  check: 'watch: nothing before the start',
+  check: 'watch/start-revision',
   missed: 'The events are real, in order, and come once; the client just had not asked for them.',
   lesson: 'A request for the future is not a request for the present.',
   script: {
@@ -383,7 +386,7 @@ const watchNegativeStart: PlantedBug = {
     'The revision that a watch begins at came from the client unchecked. A negative one counted as one of the past; but written as the bytes that revisions are stored under it sorts behind all others. The round that serves the watchers of the past reads history once for all of them, from the lowest revision that one of them needs: here it found nothing, and all watchers of the round counted as served.',
   guarantee:
     'The first event of a watch is the first change at or behind the revision it asked for (etcd Watch API, resumable).',
-  check: 'watch: resumable',
+  check: 'watch/resumable',
   missed:
     'The client with the bad request notices little. It is the others, on other streams, whose watches begin with a gap.',
   lesson: 'What comes from outside is checked at the door, before it shares anything with others.',
@@ -395,8 +398,8 @@ const watchNegativeStart: PlantedBug = {
     ],
     scenario: {
       name: 'bug-watch-negative-start',
-      sentence: 'One client watches from revision -1, another from revision 2, at the same time.',
-      members: 1,
+      description: 'One client watches from revision -1, another from revision 2, at the same time.',
+      machines: { etcd: etcd({ members: 1 }) },
       clients: 2,
       durationMs: 5000,
       *workload(client) {
@@ -425,7 +428,7 @@ const watchStartsLate: PlantedBug = {
   cause: 'A watcher that begins in the past reads history from behind the revision it asked for.',
   guarantee:
     'The first event is the first one at or behind the revision that was asked for (etcd API, resumable).',
-  check: 'watch: resumable',
+  check: 'watch/resumable',
   missed: 'The events that come are all right.',
   lesson: 'The first event is part of the answer.',
   script: null,
@@ -439,7 +442,7 @@ const watchSplitsRevision: PlantedBug = {
   title: 'A revision’s events come in two answers',
   cause: 'The events of one txn are handed to the client an answer each.',
   guarantee: 'The events of one revision come in one answer (etcd API, atomic).',
-  check: 'watch: atomic',
+  check: 'watch/atomic',
   missed: 'All events come, once, and in order.',
   lesson: 'A transaction is one revision, for those who watch as well.',
   script: null,

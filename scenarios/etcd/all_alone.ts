@@ -1,16 +1,16 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import { usualDisk } from '../../sim/faults/story.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { usualDisk } from '../../sim/faults/nemesis.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const unheard = 'power was lost with a write under way';
 
-export const allAlone: Scenario = {
+export const allAlone: EtcdScenario = {
   name: 'all-alone',
-  sentence: 'A cluster of one loses power again and again, on a disk that is slow for a while, under load.',
-  members: 1,
+  description:
+    'A cluster of one loses power again and again, on a disk that is slow for a while, under load.',
+  machines: { etcd: etcd({ members: 1, snapshotCount: 200, catchUpEntries: 20 }) },
   clients: 4,
   durationMs: 40_000,
-  member: { snapshotCount: 200, catchUpEntries: 20 },
   workload: registers({ ...mixedRegisters, pauseMeanMs: 30 }),
   *nemesis(story) {
     yield* story.untilLeader();
@@ -26,7 +26,10 @@ export const allAlone: Scenario = {
     }
   },
   sometimes: [
-    { goal: unheard, when: (facts) => facts.crashes > 0 && facts.unknownOperations > 0 },
-    { goal: 'a torn tail was repaired', when: (facts) => facts.repairedBytes > 0 },
+    {
+      goal: unheard,
+      when: ({ services }) => services.etcd.facts.crashes > 0 && services.etcd.facts.unknownOperations > 0,
+    },
+    { goal: 'a torn tail was repaired', when: ({ services }) => services.etcd.facts.repairedBytes > 0 },
   ],
 };

@@ -1,5 +1,5 @@
 import type { Attempt } from '../../sim/services/etcd/checkers/recipes/permissions.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Observed } from '../../sim/run/scenario.ts';
 import { authChurn as workload, authWindDownMs, judgeAuth } from '../workloads/auth.ts';
 
@@ -7,14 +7,13 @@ function tried({ notes }: Observed, succeeded: boolean): boolean {
   return notes.some(({ topic, data }) => topic === 'attempt' && (data as Attempt).succeeded === succeeded);
 }
 
-export const authChurn: Scenario = {
+export const authChurn: EtcdScenario = {
   name: 'auth-churn',
-  sentence:
+  description:
     'Permissions are given and taken while users read and write, and while members crash and are cut off: nobody sees what is not his.',
-  members: 3,
+  machines: { etcd: etcd({ members: 3, snapshotCount: 100, catchUpEntries: 10 }) },
   clients: 5,
   durationMs: 25_000,
-  member: { snapshotCount: 100, catchUpEntries: 10 },
   workload: workload(),
   *nemesis(story) {
     yield* story.untilLeader();
@@ -30,10 +29,10 @@ export const authChurn: Scenario = {
     }
   },
   windDownMs: authWindDownMs,
-  judge: judgeAuth,
+  check: judgeAuth,
   sometimes: [
-    { goal: 'somebody did what he was allowed to', when: (_, observed) => tried(observed, true) },
-    { goal: 'somebody was refused what he was not', when: (_, observed) => tried(observed, false) },
-    { goal: 'the leader changed', when: (facts) => facts.leaderTerms > 1 },
+    { goal: 'somebody did what he was allowed to', when: (observed) => tried(observed, true) },
+    { goal: 'somebody was refused what he was not', when: (observed) => tried(observed, false) },
+    { goal: 'the leader changed', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
   ],
 };

@@ -1,6 +1,7 @@
 import { bytes } from '../../core/client/keys.ts';
 import type { Attempt } from '../../sim/services/etcd/checkers/recipes/permissions.ts';
-import type { Scenario, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { authChurn, authWindDownMs, judgeAuth, userPassword } from '../workloads/auth.ts';
 import { judgeLeases, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
@@ -19,15 +20,13 @@ function* holdLeases(client: WorkloadClient): Script {
 
 const churn = authChurn({ trespass: true, quietMs: leaseWindDownMs });
 
-export const authTrespass: Scenario = {
+export const authTrespass: EtcdScenario = {
   name: 'auth-trespass',
-  sentence:
+  description:
     'Users try every way to keys that are not theirs, by open ranges, watches, previous pairs and nested txns, while permissions come and go, members come back by snapshots, and leases end.',
-  members: 3,
-  membersMin: 2,
+  machines: { etcd: etcd({ members: 3, membersMin: 2, snapshotCount: 40, catchUpEntries: 3 }) },
   clients: leaseHolder,
   durationMs: 20_000,
-  member: { snapshotCount: 40, catchUpEntries: 3 },
   workload: (client) => (client.number === leaseHolder ? holdLeases(client) : churn(client)),
   *nemesis(story) {
     yield* story.untilLeader();
@@ -47,15 +46,18 @@ export const authTrespass: Scenario = {
     }
   },
   windDownMs: authWindDownMs + leaseWindDownMs,
-  judge: (observed) => [...judgeAuth(observed), ...judgeLeases(observed)],
+  check: (observed) => [...judgeAuth(observed), ...judgeLeases(observed)],
   sometimes: [
     {
       goal: 'somebody did what he was allowed to',
-      when: (_facts, { notes }) =>
+      when: ({ notes }) =>
         notes.some(({ topic, data }) => topic === 'attempt' && (data as Attempt).succeeded),
     },
-    { goal: 'a lease ended', when: (_facts, { notes }) => notes.some(({ topic }) => topic === 'gone') },
-    { goal: 'a member came back by a snapshot', when: (facts) => facts.snapshotsInstalled > 0 },
-    { goal: 'the leader changed', when: (facts) => facts.leaderTerms > 1 },
+    { goal: 'a lease ended', when: ({ notes }) => notes.some(({ topic }) => topic === 'gone') },
+    {
+      goal: 'a member came back by a snapshot',
+      when: ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
+    },
+    { goal: 'the leader changed', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
   ],
 };

@@ -1,9 +1,11 @@
 import { errors } from '../../core/api/errors.ts';
 import { bytes } from '../../core/client/keys.ts';
 import { nsPerMs } from '../../core/limits.ts';
-import type { Scenario, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { noted } from '../workloads/traffic.ts';
+import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 
 const retentionMs = 2000;
 /** Once all is well. A member that has just started looks at the revision for a whole period first. */
@@ -31,24 +33,32 @@ function* untilCompacted(client: WorkloadClient, revision: number, calledNs: num
     if (client.over) quietMs += pauseMs;
     if (got.status !== 'ok' && got.message === errors.compacted.message) {
       const keptMs = Math.floor(((yield* etcd.now()) - calledNs) / nsPerMs);
-      return client.note(
-        keptMs < retentionMs ? 'wrong' : 'compacted',
-        `revision ${revision} is gone after ${keptMs} ms`,
-      );
+      return client.note(keptMs < retentionMs ? 'wrong' : 'compacted', { revision, keptMs });
     }
   }
-  client.note('wrong', `revision ${revision} is never compacted`);
+  client.note('wrong', { revision });
 }
 
-export const autoCompaction: Scenario = {
+interface Retention {
+  readonly revision: number;
+  /** Absent if it was never compacted. */
+  readonly keptMs?: number;
+}
+
+function describe({ revision, keptMs }: Retention): StructuredMessage {
+  return keptMs === undefined
+    ? msg('retention/never-compacted', 'revision {revision} is never compacted', { revision })
+    : msg('retention/compacted-early', 'revision {revision} is gone after {keptMs} ms', { revision, keptMs });
+}
+
+export const autoCompaction: EtcdScenario = {
   name: 'auto-compaction',
-  sentence:
+  description:
     'The leader compacts by itself what is older than two seconds, while it is cut off, hands over or crashes: no sooner, and in the end all of it.',
-  members: 3,
+  machines: { etcd: etcd({ members: 3, autoCompaction: { mode: 'periodic', ms: retentionMs } }) },
   clients: 2,
   durationMs: 30_000,
   windDownMs: 3 * dueMs,
-  member: { autoCompaction: { mode: 'periodic', ms: retentionMs } },
   workload: historian,
   *nemesis(story) {
     for (;;) {
@@ -64,15 +74,15 @@ export const autoCompaction: Scenario = {
       story.heal();
     }
   },
-  judge: ({ notes }) => [
+  check: ({ notes }) => [
     {
-      name: 'history is kept for its time',
+      id: 'etcd/history-retention',
       guarantee:
         'A revision can be read for as long as history is to be kept, and is compacted when a newer one is that old (etcd: --auto-compaction-retention).',
-      detail: `${notes.length} revisions`,
+      detail: msg('retention/checked', '{revisions} revisions', { revisions: notes.length }),
       violations: notes
         .filter(({ topic }) => topic === 'wrong')
-        .map(({ data, ns }) => ({ sentence: String(data), atNs: ns })),
+        .map(({ data, ns }) => ({ ...describe(data as Retention), atNs: ns })),
     },
   ],
   sometimes: [noted('a revision was compacted unasked', 'compacted')],

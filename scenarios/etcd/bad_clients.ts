@@ -1,5 +1,6 @@
 import { bytes, prefixRange } from '../../core/client/keys.ts';
-import type { Scenario, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 import { mixedRegisters } from '../workloads/registers.ts';
@@ -44,16 +45,20 @@ function* inherit(client: WorkloadClient): Script {
   }
 }
 
-export const badClients: Scenario = {
+export const badClients: EtcdScenario = {
   name: 'bad-clients',
-  sentence:
+  description:
     'Some clients ask and ask and never read an answer; others vanish with a call under way, a lease that they kept and a watch that they read. Members clean up behind them, and nobody else notices.',
-  members: 3,
+  machines: {
+    etcd: etcd({
+      members: 3,
+      // It promises that calls do not fail, or how long they take: that rests on etcd's own bounds, and on members that stay up.
+      knobs: {},
+      triggeredFaults: false,
+    }),
+  },
   clients,
   durationMs: 15_000,
-  // It promises that calls do not fail, or how long they take: that rests on etcd's own bounds, and on members that stay up.
-  knobs: {},
-  strikes: false,
   workload: (client) =>
     client.number === clients ? inherit(client) : (workloads[client.number % 3] as Workload)(client),
   *nemesis(story) {
@@ -69,16 +74,16 @@ export const badClients: Scenario = {
       if (yield* story.until(() => story.vanish(client), 1000)) story.reached(vanished);
     }
   },
-  judge: judgeUndisturbed,
+  check: judgeUndisturbed,
   sometimes: [
     { goal: vanished },
     {
       goal: 'a key went with the lease of a client that had vanished',
-      when: (_facts, { notes }) => notes.some(({ topic }) => topic === 'inherited'),
+      when: ({ notes }) => notes.some(({ topic }) => topic === 'inherited'),
     },
     {
       goal: 'a client that reads nothing gave up on an answer',
-      when: (facts) => facts.unknownOperations > 0,
+      when: ({ services }) => services.etcd.facts.unknownOperations > 0,
     },
   ],
 };

@@ -1,15 +1,15 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const refused = 'a member found its log damaged and refused to start';
 const replaced = 'a member whose log was damaged got an empty disk, and stayed down';
 const went = 'the others went on without it';
 
-export const bitRot: Scenario = {
+export const bitRot: EtcdScenario = {
   name: 'bit-rot',
-  sentence:
+  description:
     'A bit of a follower’s log flips. At its next start the member finds it and refuses; its disk is replaced, and it stays down: under its old id it must not come back without what it had acknowledged.',
-  members: 5,
+  machines: { etcd: etcd({ members: 5 }) },
   clients: 4,
   durationMs: 30_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 30 }),

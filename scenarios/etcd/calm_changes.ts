@@ -1,21 +1,25 @@
 import { nsPerMs } from '../../core/limits.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { expectingAnswers, judgeAnswers } from '../workloads/answers.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const grown = 'a machine became a voter';
 const alone = 'a cluster of two became one of one';
 
-export const calmChanges: Scenario = {
+export const calmChanges: EtcdScenario = {
   name: 'calm-changes',
-  sentence: 'Machines join and leave a small cluster that one client uses at leisure; nothing ever fails.',
-  members: 1,
-  spares: 5,
+  description: 'Machines join and leave a small cluster that one client uses at leisure; nothing ever fails.',
+  machines: {
+    etcd: etcd({
+      members: 1,
+      spares: 5,
+      // It promises that calls do not fail, or how long they take: that rests on etcd's own bounds.
+      knobs: {},
+      triggeredFaults: false,
+    }),
+  },
   clients: 1,
   durationMs: 40_000,
-  // It promises that calls do not fail, or how long they take: that rests on etcd's own bounds.
-  knobs: {},
-  strikes: false,
   // Members that are far from each other: a change takes as long as a request of the client's.
   links: { delayMinNs: 20 * nsPerMs, delayMeanNs: 5 * nsPerMs },
   workload: expectingAnswers(registers({ ...mixedRegisters, pauseMeanMs: 100 })),
@@ -40,5 +44,5 @@ export const calmChanges: Scenario = {
     }
   },
   sometimes: [{ goal: grown }, { goal: alone }],
-  judge: judgeAnswers,
+  check: judgeAnswers,
 };

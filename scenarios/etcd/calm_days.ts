@@ -1,13 +1,13 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const wentOn = 'a member was restarted, and the cluster went on';
 
 /** What `detcd import` runs unless told otherwise: it needs no member but one. */
-export const calmDays: Scenario = {
+export const calmDays: EtcdScenario = {
   name: 'calm-days',
-  sentence: 'All is well, but for a member that is restarted now and then, one at a time.',
-  members: 3,
+  description: 'All is well, but for a member that is restarted now and then, one at a time.',
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 4,
   durationMs: 20_000,
   workload: registers(mixedRegisters),

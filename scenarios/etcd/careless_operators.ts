@@ -2,7 +2,8 @@ import { errors } from '../../core/api/errors.ts';
 import type { ClientRequest } from '../../core/api/rpcs.ts';
 import { nodeId } from '../../core/base/ids.ts';
 import { bytes } from '../../core/client/keys.ts';
-import type { Scenario, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 import { noted, roles } from '../workloads/traffic.ts';
@@ -66,15 +67,14 @@ function* user(client: WorkloadClient): Script {
   for (let step = script.next(); step.done !== true && !client.over;) step = script.next(yield step.value);
 }
 
-export const carelessOperators: Scenario = {
+export const carelessOperators: EtcdScenario = {
   name: 'careless-operators',
-  sentence:
+  description:
     'Two operators add learners that never come, give members each other’s addresses, promote voters and raise alarms, while members crash: what makes no sense is refused.',
-  members: 3,
+  machines: { etcd: etcd({ members: 3, snapshotCount: 100, catchUpEntries: 10 }) },
   clients: 5,
   durationMs: 25_000,
   windDownMs: 30_000,
-  member: { snapshotCount: 100, catchUpEntries: 10 },
   workload: roles([{ clients: 2, workload: operator }], user),
   *nemesis(story) {
     for (;;) {

@@ -1,5 +1,6 @@
 import { bytes, prefixRange } from '../../core/client/keys.ts';
-import type { Scenario, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { roles } from '../workloads/traffic.ts';
 
@@ -64,15 +65,19 @@ const sites = [
   'compactBeforeSetFinishedCompact',
 ] as const;
 
-export const cleaningUp: Scenario = {
+export const cleaningUp: EtcdScenario = {
   name: 'cleaning-up',
-  sentence:
+  description:
     'A client deletes keys and gives up the history behind its last delete; others watch from exactly there, and members end in the middle of the removals.',
-  members: 3,
+  machines: {
+    etcd: etcd({
+      members: 3,
+      // A few revisions a step, so that a compaction takes several commits.
+      compactionBatchLimit: 3,
+    }),
+  },
   clients: 5,
   durationMs: 20_000,
-  // A few revisions a step, so that a compaction takes several commits.
-  member: { compactionBatchLimit: 3 },
   workload: roles(
     [
       { clients: 1, workload: cleaner() },
@@ -97,7 +102,7 @@ export const cleaningUp: Scenario = {
     { goal: midway },
     {
       goal: 'a watch began at the revision of a compaction',
-      when: (_facts, { notes }) => notes.some(({ topic }) => topic === 'edge'),
+      when: ({ notes }) => notes.some(({ topic }) => topic === 'edge'),
     },
   ],
 };

@@ -1,15 +1,15 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const withoutLeader = 'clients that could not reach the leader wrote by way of its followers';
 const byOne = 'clients that could reach only one member wrote';
 const alone = 'clients that could reach nobody gave up, and the members were none the worse';
 
-export const clientPartitions: Scenario = {
+export const clientPartitions: EtcdScenario = {
   name: 'client-partitions',
-  sentence:
+  description:
     'The members hear each other well, but clients lose some of them: only the leader, all but one, or all.',
-  members: 3,
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 5,
   durationMs: 20_000,
   workload: registers(mixedRegisters),
@@ -38,6 +38,9 @@ export const clientPartitions: Scenario = {
     { goal: withoutLeader },
     { goal: byOne },
     { goal: alone },
-    { goal: 'a client did not learn what became of its write', when: (facts) => facts.unknownOperations > 0 },
+    {
+      goal: 'a client did not learn what became of its write',
+      when: ({ services }) => services.etcd.facts.unknownOperations > 0,
+    },
   ],
 };

@@ -1,5 +1,4 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import type { Story } from '../../sim/faults/story.ts';
+import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { judgeLeases, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
 
@@ -10,7 +9,7 @@ const slowLed = 'a member whose clock ran slow led and kept the leases';
 const driftPpmMax = 200_000;
 
 /** Whoever leads is given a clock that is as wrong as may be, and keeps it for some seconds. */
-function* driftLeader(story: Story): Script {
+function* driftLeader(story: EtcdNemesis): Script {
   const leader = yield* story.untilLeader();
   if (leader === 0) return;
   const ppm = story.random.chance(1, 2) ? driftPpmMax : -driftPpmMax;
@@ -19,16 +18,16 @@ function* driftLeader(story: Story): Script {
   if (story.leader() === leader) story.reached(ppm > 0 ? fastLed : slowLed);
 }
 
-function* bounceLeader(story: Story): Script {
+function* bounceLeader(story: EtcdNemesis): Script {
   const leader = story.leader();
   if (leader !== 0) yield* story.bounce(leader, story.random.between(50, 1500));
 }
 
-export const clockDrift: Scenario = {
+export const clockDrift: EtcdScenario = {
   name: 'clock-drift',
-  sentence:
+  description:
     'Every clock runs at a speed of its own, up to a fifth too fast or too slow, and leaders are replaced: leases end no sooner than the fastest clock allows.',
-  members: 3,
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 5,
   durationMs: 25_000,
   workload: leaseHolders({ clockFastPpm: driftPpmMax }),
@@ -41,10 +40,10 @@ export const clockDrift: Scenario = {
     }
   },
   windDownMs: leaseWindDownMs,
-  judge: judgeLeases,
+  check: judgeLeases,
   sometimes: [
     { goal: fastLed },
     { goal: slowLed },
-    { goal: 'a lease ended by itself', when: (_, { notes }) => notes.some(({ topic }) => topic === 'gone') },
+    { goal: 'a lease ended by itself', when: ({ notes }) => notes.some(({ topic }) => topic === 'gone') },
   ],
 };

@@ -1,5 +1,4 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import type { Story } from '../../sim/faults/story.ts';
+import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { judgeLeases, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
 
@@ -10,7 +9,7 @@ const stoodStill = 'a leader led on for two seconds with a clock that stood stil
 
 const hourMs = 3_600_000;
 
-function* stepLeader(story: Story): Script {
+function* stepLeader(story: EtcdNemesis): Script {
   const leader = story.leader();
   if (leader === 0) return;
   const back = story.random.chance(1, 2);
@@ -19,13 +18,13 @@ function* stepLeader(story: Story): Script {
   if (story.leader() === leader) story.reached(back ? steppedBack : steppedOn);
 }
 
-function* stepAnyone(story: Story): Script {
+function* stepAnyone(story: EtcdNemesis): Script {
   story.clockStep(story.random.pick(story.members), story.random.between(-10_000, 10_000));
   yield* story.sleepBetween(10, 200);
 }
 
 /** As when a virtual machine is moved to another host. */
-function* suspendLeader(story: Story): Script {
+function* suspendLeader(story: EtcdNemesis): Script {
   const leader = story.leader();
   if (leader === 0) return;
   story.suspend(leader);
@@ -35,7 +34,7 @@ function* suspendLeader(story: Story): Script {
   if (next !== 0) story.reached(missedTime);
 }
 
-function* freezeLeader(story: Story): Script {
+function* freezeLeader(story: EtcdNemesis): Script {
   const leader = story.leader();
   if (leader === 0) return;
   story.freezeClock(leader);
@@ -46,11 +45,11 @@ function* freezeLeader(story: Story): Script {
 
 const troubles = [stepLeader, stepLeader, stepAnyone, suspendLeader, freezeLeader] as const;
 
-export const clockSteps: Scenario = {
+export const clockSteps: EtcdScenario = {
   name: 'clock-steps',
-  sentence:
+  description:
     'Times of day are set forward and back, clocks stand still and machines are suspended: leases live by monotonic time, so none of it ends one early.',
-  members: 3,
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 5,
   durationMs: 25_000,
   workload: leaseHolders(),
@@ -62,6 +61,6 @@ export const clockSteps: Scenario = {
     }
   },
   windDownMs: leaseWindDownMs,
-  judge: judgeLeases,
+  check: judgeLeases,
   sometimes: [{ goal: steppedBack }, { goal: steppedOn }, { goal: missedTime }, { goal: stoodStill }],
 };

@@ -1,5 +1,5 @@
 import { compactionSites } from '../../core/store/mvcc/state.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { etcdMixes, etcdTraffic, etcdTrafficRange } from '../workloads/etcd_traffic.ts';
 import { roles } from '../workloads/traffic.ts';
 import { compactor, watchReaders } from '../workloads/watch_readers.ts';
@@ -7,14 +7,13 @@ import { compactor, watchReaders } from '../workloads/watch_readers.ts';
 const inTheMiddle = 'a member ended in the middle of a compaction';
 const goneOn = 'a watch went on at another member';
 
-export const compactionStorm: Scenario = {
+export const compactionStorm: EtcdScenario = {
   name: 'compaction-storm',
-  sentence:
+  description:
     'The history is compacted again and again, close behind those who read and watch it, and members end in the middle of a compaction.',
-  members: 3,
+  machines: { etcd: etcd({ members: 3, snapshotCount: 150, catchUpEntries: 10, compactionBatchLimit: 20 }) },
   clients: 6,
   durationMs: 20_000,
-  member: { snapshotCount: 150, catchUpEntries: 10, compactionBatchLimit: 20 },
   workload: roles(
     [
       { clients: 2, workload: compactor({ intervalMs: 60 }) },
@@ -35,5 +34,8 @@ export const compactionStorm: Scenario = {
       story.restart(member);
     }
   },
-  sometimes: [{ goal: inTheMiddle }, { goal: goneOn, when: (facts) => facts.watchesResumed > 0 }],
+  sometimes: [
+    { goal: inTheMiddle },
+    { goal: goneOn, when: ({ services }) => services.etcd.facts.watchesResumed > 0 },
+  ],
 };

@@ -1,13 +1,13 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const ledOn = 'a leader led on while the links corrupted messages';
 
-export const corruptLinks: Scenario = {
+export const corruptLinks: EtcdScenario = {
   name: 'corrupt-links',
-  sentence:
+  description:
     'Bits flip on the way between members and between clients and members: checksums notice, connections are reset, and nobody is told anything wrong.',
-  members: 3,
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 4,
   durationMs: 20_000,
   workload: registers(mixedRegisters),
@@ -32,8 +32,11 @@ export const corruptLinks: Scenario = {
     { goal: ledOn },
     {
       goal: 'a message arrived with a flipped bit, and was refused',
-      when: (facts) => facts.corruptFrames > 0,
+      when: ({ services }) => services.etcd.facts.corruptFrames > 0,
     },
-    { goal: 'what was behind it was lost with the connection', when: (facts) => facts.resetDrops > 0 },
+    {
+      goal: 'what was behind it was lost with the connection',
+      when: ({ services }) => services.etcd.facts.resetDrops > 0,
+    },
   ],
 };

@@ -1,12 +1,12 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const allDown = 'all members were down at the same time';
 
-export const crashStorm: Scenario = {
+export const crashStorm: EtcdScenario = {
   name: 'crash-storm',
-  sentence: 'Members crash and come back at random times, several at once, now and then all of them.',
-  members: 5,
+  description: 'Members crash and come back at random times, several at once, now and then all of them.',
+  machines: { etcd: etcd({ members: 5 }) },
   clients: 5,
   durationMs: 30_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 30 }),
@@ -27,6 +27,9 @@ export const crashStorm: Scenario = {
   },
   sometimes: [
     { goal: allDown },
-    { goal: 'a torn tail of a write-ahead log was repaired', when: (facts) => facts.repairedBytes > 0 },
+    {
+      goal: 'a torn tail of a write-ahead log was repaired',
+      when: ({ services }) => services.etcd.facts.repairedBytes > 0,
+    },
   ],
 };

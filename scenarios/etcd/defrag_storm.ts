@@ -1,7 +1,8 @@
 import { nodeId } from '../../core/base/ids.ts';
 import { bytes } from '../../core/client/keys.ts';
-import type { Scenario, Workload } from '../../sim/services/etcd/scenario.ts';
-import { usualDisk } from '../../sim/faults/story.ts';
+import type { Workload } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { usualDisk } from '../../sim/faults/nemesis.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { etcdMixes, etcdTraffic, etcdTrafficRange } from '../workloads/etcd_traffic.ts';
 import { roles } from '../workloads/traffic.ts';
@@ -46,14 +47,21 @@ const historians: Workload = function* (client): Script {
   }
 };
 
-export const defragStorm: Scenario = {
+export const defragStorm: EtcdScenario = {
   name: 'defrag-storm',
-  sentence:
+  description:
     'Members are defragmented again and again under load, while the history is compacted, while they lose power in the middle of it, and while some with slow disks install snapshots.',
-  members: 3,
+  machines: {
+    etcd: etcd({
+      members: 3,
+      snapshotCount: 40,
+      catchUpEntries: 3,
+      compactionBatchLimit: 20,
+      walSegmentBytes: 16 * 1024,
+    }),
+  },
   clients: 7,
   durationMs: 20_000,
-  member: { snapshotCount: 40, catchUpEntries: 3, compactionBatchLimit: 20, walSegmentBytes: 16 * 1024 },
   workload: roles(
     [
       { clients: 2, workload: defragmenter },

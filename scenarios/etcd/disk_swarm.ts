@@ -1,5 +1,5 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import { type Story, usualDisk } from '../../sim/faults/story.ts';
+import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { usualDisk } from '../../sim/faults/nemesis.ts';
 import type { DiskFaultSettings } from '../../sim/world/disk/faults.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
@@ -7,10 +7,10 @@ import { mixedRegisters, registers } from '../workloads/registers.ts';
 const recovered = 'a member with a disk that had failed came back and caught up';
 const forbidden = 'the atlas forbade a fault, for there was too much damage already';
 
-type Trouble = (story: Story) => Script;
+type Trouble = (story: EtcdNemesis) => Script;
 
 /** Faults on one disk for a while; then they end, and the member is started again if they stopped it. */
-function badDisk(draw: (story: Story) => DiskFaultSettings): Trouble {
+function badDisk(draw: (story: EtcdNemesis) => DiskFaultSettings): Trouble {
   return function* (story) {
     const [victim = 1] = story.some(1);
     if (!story.diskFaults(victim, draw(story))) {
@@ -27,7 +27,7 @@ function badDisk(draw: (story: Story) => DiskFaultSettings): Trouble {
   };
 }
 
-function* stalls(story: Story): Script {
+function* stalls(story: EtcdNemesis): Script {
   const [victim = 1] = story.some(1);
   if (!story.stallDisk(victim)) return;
   if (story.random.chance(1, 3)) yield* story.bounce(victim, story.random.between(20, 500));
@@ -35,14 +35,14 @@ function* stalls(story: Story): Script {
   story.releaseDisk(victim);
 }
 
-function* slowness(story: Story): Script {
+function* slowness(story: EtcdNemesis): Script {
   const [victim = 1] = story.some(1);
   story.slowDisk(victim, { syncMinMs: 1, syncMeanMs: story.random.between(5, 300) });
   yield* story.sleepBetween(500, 3000);
   story.slowDisk(victim, usualDisk);
 }
 
-function* rot(story: Story): Script {
+function* rot(story: EtcdNemesis): Script {
   const [victim = 1] = story.some(1);
   if (!story.rotDisk(victim, { bits: story.random.between(1, 3) })) {
     story.reached(forbidden);
@@ -51,7 +51,7 @@ function* rot(story: Story): Script {
   yield* story.bounce(victim, story.random.between(20, 1000));
 }
 
-function* swaps(story: Story): Script {
+function* swaps(story: EtcdNemesis): Script {
   const [one = 1, two = 2] = story.some(2);
   for (const member of [one, two]) story.crash(member);
   const swapped = story.swapDisks(one, two);
@@ -61,7 +61,7 @@ function* swaps(story: Story): Script {
   for (const member of [one, two]) story.restart(member);
 }
 
-function* wipes(story: Story): Script {
+function* wipes(story: EtcdNemesis): Script {
   const [victim = 1] = story.some(1);
   story.crash(victim);
   yield* story.sleepBetween(20, 500);
@@ -69,7 +69,7 @@ function* wipes(story: Story): Script {
   story.restart(victim);
 }
 
-function* powerCuts(story: Story): Script {
+function* powerCuts(story: EtcdNemesis): Script {
   const victims = story.random.chance(1, 4) ? story.members : story.some(story.random.between(1, 3));
   for (const member of victims) story.crash(member);
   yield* story.sleepBetween(50, 800);
@@ -100,12 +100,11 @@ const troubles: readonly Trouble[] = [
   wipes,
 ];
 
-export const diskSwarm: Scenario = {
+export const diskSwarm: EtcdScenario = {
   name: 'disk-swarm',
-  sentence:
+  description:
     'Each seed draws about half of all the ways in which a disk can fail and mixes them with power cuts, never more than the cluster can recover from.',
-  members: 6,
-  membersMin: 2,
+  machines: { etcd: etcd({ members: 6, membersMin: 2 }) },
   clients: 5,
   durationMs: 30_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 30 }),
@@ -121,6 +120,6 @@ export const diskSwarm: Scenario = {
   sometimes: [
     { goal: recovered },
     { goal: forbidden },
-    { goal: 'the leader changed', when: (facts) => facts.leaderTerms > 1 },
+    { goal: 'the leader changed', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
   ],
 };

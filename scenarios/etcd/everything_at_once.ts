@@ -1,23 +1,23 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import { type Story, usualDisk } from '../../sim/faults/story.ts';
+import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { usualDisk } from '../../sim/faults/nemesis.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
-type Trouble = (story: Story) => Script;
+type Trouble = (story: EtcdNemesis) => Script;
 
-function* crashes(story: Story): Script {
+function* crashes(story: EtcdNemesis): Script {
   const [victim = 1] = story.some(1);
   if (story.isUp(victim)) yield* story.bounce(victim, story.random.between(20, 2500));
 }
 
-function* pauses(story: Story): Script {
+function* pauses(story: EtcdNemesis): Script {
   const [victim = 1] = story.some(1);
   story.pause(victim);
   yield* story.sleepBetween(20, 3000);
   story.resume(victim);
 }
 
-function* partitions(story: Story): Script {
+function* partitions(story: EtcdNemesis): Script {
   const side = story.some(story.random.between(1, story.members.length - 1));
   if (story.random.chance(1, 3)) story.cutOneWay(side, story.others(...side));
   else story.partition(side, story.others(...side));
@@ -25,14 +25,14 @@ function* partitions(story: Story): Script {
   story.heal();
 }
 
-function* holds(story: Story): Script {
+function* holds(story: EtcdNemesis): Script {
   const side = story.some(story.random.between(1, 2));
   story.hold(side, story.others(...side));
   yield* story.sleepBetween(50, 2500);
   story.heal();
 }
 
-function* storms(story: Story): Script {
+function* storms(story: EtcdNemesis): Script {
   story.links({
     lossPer10k: story.random.below(2500),
     duplicatePer10k: story.random.below(2500),
@@ -43,7 +43,7 @@ function* storms(story: Story): Script {
   story.links({});
 }
 
-function* slowDisks(story: Story): Script {
+function* slowDisks(story: EtcdNemesis): Script {
   const [victim = 1] = story.some(1);
   story.slowDisk(victim, { syncMinMs: 5, syncMeanMs: story.random.between(10, 400) });
   yield* story.sleepBetween(500, 3000);
@@ -52,11 +52,11 @@ function* slowDisks(story: Story): Script {
 
 const troubles: readonly Trouble[] = [crashes, pauses, partitions, holds, storms, slowDisks];
 
-export const everythingAtOnce: Scenario = {
+export const everythingAtOnce: EtcdScenario = {
   name: 'everything-at-once',
-  sentence:
+  description:
     'Each seed draws about half of the fault families (crashes, pauses, partitions, held links, bad links, slow disks) and mixes them.',
-  members: 5,
+  machines: { etcd: etcd({ members: 5 }) },
   clients: 5,
   durationMs: 30_000,
   workload: registers(mixedRegisters),
@@ -69,7 +69,10 @@ export const everythingAtOnce: Scenario = {
     }
   },
   sometimes: [
-    { goal: 'the leader changed', when: (facts) => facts.leaderTerms > 1 },
-    { goal: 'a client did not learn what became of its write', when: (facts) => facts.unknownOperations > 0 },
+    { goal: 'the leader changed', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
+    {
+      goal: 'a client did not learn what became of its write',
+      when: ({ services }) => services.etcd.facts.unknownOperations > 0,
+    },
   ],
 };

@@ -1,6 +1,5 @@
 import { failpointSites } from '../../core/server/config.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import type { Story } from '../../sim/faults/story.ts';
+import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { etcdMixes, etcdTraffic, etcdTrafficRange } from '../workloads/etcd_traffic.ts';
 import { roles } from '../workloads/traffic.ts';
 import { compactor, watchReaders } from '../workloads/watch_readers.ts';
@@ -13,20 +12,27 @@ const several = 'members ended at three different failpoints in one run';
 const chance = [1, 4] as const;
 
 /** Passes before the first that fires. */
-function passesBefore(story: Story): number {
+function passesBefore(story: EtcdNemesis): number {
   let passes = 0;
   while (!story.random.chance(...chance)) passes++;
   return passes;
 }
 
-export const failpointSwarm: Scenario = {
+export const failpointSwarm: EtcdScenario = {
   name: 'failpoint-swarm',
-  sentence:
+  description:
     'Each seed arms about a quarter of all failpoints; one pass in four ends the member there, in the middle of whatever it was doing.',
-  members: 3,
+  machines: {
+    etcd: etcd({
+      members: 3,
+      snapshotCount: 40,
+      catchUpEntries: 3,
+      compactionBatchLimit: 20,
+      leaseCheckpoints: true,
+    }),
+  },
   clients: 6,
   durationMs: 25_000,
-  member: { snapshotCount: 40, catchUpEntries: 3, compactionBatchLimit: 20, leaseCheckpoints: true },
   workload: roles(
     [
       { clients: 1, workload: compactor() },

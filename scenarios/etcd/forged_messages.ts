@@ -1,6 +1,5 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { MessageTypeName } from '../../core/raft/message_names.ts';
-import type { Story } from '../../sim/faults/story.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
@@ -12,7 +11,7 @@ const types: readonly MessageTypeName[] = [
 const misdirected = 'a message came to a member that it was not for';
 
 /** A few recorded messages, to anybody, whole or cut. */
-function* forgeSome(story: Story): Script {
+function* forgeSome(story: EtcdNemesis): Script {
   for (let i = story.random.between(1, 10); i > 0; i--) {
     const [from = 1, to = 2] = story.some(2);
     const reaches = story.random.pick(story.members);
@@ -25,7 +24,7 @@ function* forgeSome(story: Story): Script {
 }
 
 /** The leader is away for a while, and somebody else comes to lead. */
-function* succeed(story: Story, leader: number): Script {
+function* succeed(story: EtcdNemesis, leader: number): Script {
   if (story.random.chance(1, 2)) {
     yield* story.bounce(leader, story.random.between(50, 1500));
     return;
@@ -36,7 +35,7 @@ function* succeed(story: Story, leader: number): Script {
 }
 
 /** A follower that was cut off hears what the leader told one that has everything, before it hears what it lacks. */
-function* surprise(story: Story, leader: number): Script {
+function* surprise(story: EtcdNemesis, leader: number): Script {
   const [behind = 1, other = 2] = story.random.shuffle(story.others(leader));
   story.isolate(behind);
   yield* story.sleepBetween(200, 1500);
@@ -44,12 +43,11 @@ function* surprise(story: Story, leader: number): Script {
   for (const type of types) story.forge(leader, other, type, { reaches: behind });
 }
 
-export const forgedMessages: Scenario = {
+export const forgedMessages: EtcdScenario = {
   name: 'forged-messages',
-  sentence:
+  description:
     "While leaders come and go, somebody in the members' network repeats what he recorded: to whom it was for or to another member, whole or cut short. He can't write a message of his own.",
-  members: 3,
-  membersMin: 3,
+  machines: { etcd: etcd({ members: 3, membersMin: 3 }) },
   clients: 4,
   durationMs: 20_000,
   workload: registers(mixedRegisters),
@@ -62,6 +60,9 @@ export const forgedMessages: Scenario = {
   },
   sometimes: [
     { goal: misdirected },
-    { goal: 'the leader changed more than twice', when: (facts) => facts.leaderTerms > 3 },
+    {
+      goal: 'the leader changed more than twice',
+      when: ({ services }) => services.etcd.facts.leaderTerms > 3,
+    },
   ],
 };

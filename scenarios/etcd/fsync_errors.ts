@@ -1,15 +1,15 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const stopped = 'a member stopped because an fsync failed';
 const again = 'it stopped again, for the disk still failed';
 const cameBack = 'a member whose fsync had failed came back and caught up';
 
-export const fsyncErrors: Scenario = {
+export const fsyncErrors: EtcdScenario = {
   name: 'fsync-errors',
-  sentence:
+  description:
     'One member after the other gets an error from fsync (or, now and then, from a write) and stops, for nobody knows what its disk has now; after a power cycle it reads what is really there.',
-  members: 3,
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 4,
   durationMs: 30_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 30 }),

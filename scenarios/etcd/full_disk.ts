@@ -1,15 +1,15 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const stopped = 'a member stopped because its disk was full';
 const leaderStopped = 'the leader stopped because its disk was full';
 const cameBack = 'a member whose disk had been full came back and caught up';
 
-export const fullDisk: Scenario = {
+export const fullDisk: EtcdScenario = {
   name: 'full-disk',
-  sentence:
+  description:
     'The disk of one member after the other fills up; the member stops at the first write that does not fit, and comes back when there is room again.',
-  members: 3,
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 4,
   durationMs: 30_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 30 }),

@@ -1,6 +1,5 @@
 import { nsPerMs } from '../../core/limits.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import type { Story } from '../../sim/faults/story.ts';
+import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
@@ -8,7 +7,7 @@ const grown = 'a machine joined while the leader was in trouble';
 const shrunk = 'a member was removed while the leader was in trouble';
 
 /** The second change comes at the same moment, a little later, when the first is just made, or when another one leads. */
-function* between(story: Story, leader: number, heir: number): Script {
+function* between(story: EtcdNemesis, leader: number, heir: number): Script {
   const draw = story.random.below(5);
   const before = story.members.length;
   if (draw === 0) yield* story.sleepBetween(1, 300);
@@ -24,7 +23,7 @@ function* between(story: Story, leader: number, heir: number): Script {
 }
 
 /** Two people ask for a change at the same moment, of the leader or of whoever leads next. */
-function* twoChanges(story: Story, leader: number, heir: number): Script<readonly number[]> {
+function* twoChanges(story: EtcdNemesis, leader: number, heir: number): Script<readonly number[]> {
   const { random, spares } = story;
   const grows = spares.length > 1 && (story.members.length < 4 || random.chance(1, 3));
   const chosen = grows ? story.some(2, spares) : story.some(2, story.others(leader));
@@ -44,7 +43,7 @@ function* twoChanges(story: Story, leader: number, heir: number): Script<readonl
 }
 
 /** What the leader's change does to the others does not get to them. */
-function* trouble(story: Story, leader: number, joined: readonly number[]): Script {
+function* trouble(story: EtcdNemesis, leader: number, joined: readonly number[]): Script {
   const others = story.others(leader, ...joined);
   if (others.length === 0) return;
   // Who stood still for the change goes on in the middle of it.
@@ -59,16 +58,22 @@ function* trouble(story: Story, leader: number, joined: readonly number[]): Scri
   yield* story.sleepBetween(500, 4500);
 }
 
-export const hastyChanges: Scenario = {
+export const hastyChanges: EtcdScenario = {
   name: 'hasty-changes',
-  sentence:
+  description:
     'Two people change the members of a far-flung cluster at the same moment, and just then the leader is cut off, stands still or hands over; nobody checks whether the change is wise.',
-  members: 3,
-  spares: 6,
+  machines: {
+    etcd: etcd({
+      members: 3,
+      spares: 6,
+      snapshotCount: 100,
+      catchUpEntries: 20,
+      strictReconfiguration: false,
+    }),
+  },
   clients: 4,
   durationMs: 45_000,
   links: { delayMinNs: 40 * nsPerMs, delayMeanNs: 20 * nsPerMs },
-  member: { snapshotCount: 100, catchUpEntries: 20, strictReconfiguration: false },
   workload: registers({ ...mixedRegisters, pauseMeanMs: 150 }),
   *nemesis(story) {
     for (;;) {

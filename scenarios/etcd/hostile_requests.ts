@@ -1,4 +1,4 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters } from '../workloads/registers.ts';
 import { judgeUndisturbed, undisturbed } from '../workloads/undisturbed.ts';
 
@@ -9,16 +9,20 @@ function isHostile(client: number): boolean {
   return client % 3 === 1;
 }
 
-export const hostileRequests: Scenario = {
+export const hostileRequests: EtcdScenario = {
   name: 'hostile-requests',
-  sentence:
+  description:
     'Beside ordinary clients others ask for whatever the API can carry: numbers at the ends of their types, txns in txns, keys that are no text, hundreds of operations. Members answer, and nobody else notices.',
-  members: 3,
+  machines: {
+    etcd: etcd({
+      members: 3,
+      // It promises that calls do not fail, or how long they take: that rests on etcd's own bounds, and on members that stay up.
+      knobs: {},
+      triggeredFaults: false,
+    }),
+  },
   clients: 5,
   durationMs: 15_000,
-  // It promises that calls do not fail, or how long they take: that rests on etcd's own bounds, and on members that stay up.
-  knobs: {},
-  strikes: false,
   workload: (client) => (isHostile(client.number) ? client.sleep(0) : ordinary(client)),
   *nemesis(story) {
     yield* story.untilLeader();
@@ -28,9 +32,15 @@ export const hostileRequests: Scenario = {
       if (isHostile(client)) story.sendHostile(client, story.random.between(1, 20));
     }
   },
-  judge: judgeUndisturbed,
+  check: judgeUndisturbed,
   sometimes: [
-    { goal: 'a hundred hostile requests were done', when: (facts) => facts.hostileDone > 100 },
-    { goal: 'fifty hostile requests were refused', when: (facts) => facts.hostileRefused > 50 },
+    {
+      goal: 'a hundred hostile requests were done',
+      when: ({ services }) => services.etcd.facts.hostileDone > 100,
+    },
+    {
+      goal: 'fifty hostile requests were refused',
+      when: ({ services }) => services.etcd.facts.hostileRefused > 50,
+    },
   ],
 };

@@ -1,5 +1,4 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import type { Story } from '../../sim/faults/story.ts';
+import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 
@@ -7,7 +6,7 @@ const inARow = 'three leaders in a row were hunted down';
 const wonAgain = 'a leader that was hunted down led again later';
 
 /** Whatever ends or hinders a leader, for a while; afterwards the member is well again. */
-function* strike(story: Story, leader: number): Script {
+function* strike(story: EtcdNemesis, leader: number): Script {
   const way = story.random.below(4);
   if (way === 0) story.crash(leader);
   else if (way === 1) story.pause(leader);
@@ -16,16 +15,16 @@ function* strike(story: Story, leader: number): Script {
   yield* story.untilLeader(4000, leader);
 }
 
-function release(story: Story, member: number): void {
+function release(story: EtcdNemesis, member: number): void {
   story.resume(member);
   story.restart(member);
 }
 
-export const hotKeys: Scenario = {
+export const hotKeys: EtcdScenario = {
   name: 'hot-keys',
-  sentence:
+  description:
     'Nine of ten operations are on the same two keys, and whoever leads is hunted: as soon as a member is elected, it crashes, stops or is cut off.',
-  members: 5,
+  machines: { etcd: etcd({ members: 5 }) },
   clients: 6,
   durationMs: 25_000,
   workload: etcdTraffic({

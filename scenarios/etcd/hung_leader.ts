@@ -1,4 +1,5 @@
-import type { Scenario, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { judgeLeases, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
 
@@ -13,11 +14,11 @@ function* write(client: WorkloadClient): Script {
   }
 }
 
-export const hungLeader: Scenario = {
+export const hungLeader: EtcdScenario = {
   name: 'hung-leader',
-  sentence:
+  description:
     'The leader’s disk hangs for longer than many leases last, while the others elect another leader and clients renew their leases there.',
-  members: 3,
+  machines: { etcd: etcd({ members: 3 }) },
   clients: writer,
   durationMs: 30_000,
   workload: (client) => (client.number === writer ? write(client) : leaseHolders()(client)),
@@ -33,9 +34,9 @@ export const hungLeader: Scenario = {
     }
   },
   windDownMs: leaseWindDownMs,
-  judge: judgeLeases,
+  check: judgeLeases,
   sometimes: [
     { goal: replaced },
-    { goal: 'a lease ended by itself', when: (_, { notes }) => notes.some(({ topic }) => topic === 'gone') },
+    { goal: 'a lease ended by itself', when: ({ notes }) => notes.some(({ topic }) => topic === 'gone') },
   ],
 };

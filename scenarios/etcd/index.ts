@@ -1,4 +1,4 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { type EtcdScenario, withEtcdOptions } from '../../sim/services/etcd/service.ts';
 import { allAlone } from './all_alone.ts';
 import { authChurn } from './auth_churn.ts';
 import { authTrespass } from './auth_trespass.ts';
@@ -76,7 +76,7 @@ import { v2Watches } from './v2_watches.ts';
 import { watchBehindSnapshots } from './watch_behind_snapshots.ts';
 
 /** In the order in which `detcd` lists them. A build adds new files; the order is yours. */
-const stories: readonly Scenario[] = [
+const stories: readonly EtcdScenario[] = [
   calmDays,
   leaderIsolated,
   splitVote,
@@ -154,10 +154,7 @@ const stories: readonly Scenario[] = [
   carelessOperators,
 ];
 
-/**
- * Every scenario that `detcd` knows. Their seeds draw bounds of members and clients, too (sim/services/etcd/knobs.ts), and beside each story faults
- * follow what its members do (sim/services/etcd/strikes.ts), unless it says that it promises too much for that: `strikes: false`.
- */
-export const catalogue: readonly Scenario[] = stories.map((story) => {
-  return { knobs: 'drawn', strikes: true, ...story };
-});
+/** The etcd scenarios. Unless one opts out, its seeds also draw knobs and triggered faults. */
+export const catalogue: readonly EtcdScenario[] = stories.map((scenario) =>
+  withEtcdOptions(scenario, { knobs: 'drawn', triggeredFaults: true, ...scenario.machines.etcd.options }),
+);

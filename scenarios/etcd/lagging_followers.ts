@@ -1,5 +1,5 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import { usualDisk } from '../../sim/faults/story.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { usualDisk } from '../../sim/faults/nemesis.ts';
 import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 
 const askedTooEarly = 'a member that lagged was asked for a revision that it did not have yet';
@@ -7,11 +7,11 @@ const readBehind = 'a serializable read was answered by a member that lagged';
 
 const { EtcdPut } = etcdMixes;
 
-export const laggingFollowers: Scenario = {
+export const laggingFollowers: EtcdScenario = {
   name: 'lagging-followers',
-  sentence:
+  description:
     'Most operations read, also at old revisions and at any member, the hot keys far more often than the others (Zipf), while followers hear late of what was written or have slow disks, and clients come to them from members that were ahead.',
-  members: 5,
+  machines: { etcd: etcd({ members: 5 }) },
   clients: 6,
   durationMs: 25_000,
   workload: etcdTraffic({
@@ -52,7 +52,7 @@ export const laggingFollowers: Scenario = {
   sometimes: [
     {
       goal: askedTooEarly,
-      when: (_facts, { notes }) => notes.some(({ topic }) => topic === 'future-revision'),
+      when: ({ notes }) => notes.some(({ topic }) => topic === 'future-revision'),
     },
     { goal: readBehind },
   ],

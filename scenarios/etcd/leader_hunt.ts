@@ -1,5 +1,5 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import { type Story, usualDisk } from '../../sim/faults/story.ts';
+import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { usualDisk } from '../../sim/faults/nemesis.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
@@ -8,23 +8,23 @@ const looped = 'a member that was killed in a loop caught up in the end';
 const cacheLost = 'the power failed soon after a killed member had started, with something un-synced';
 const slowLed = 'the disk of whoever led was slow, and writes still came through';
 
-function* crash(story: Story, leader: number): Script {
+function* crash(story: EtcdNemesis, leader: number): Script {
   yield* story.bounce(leader, story.random.between(100, 1500));
 }
 
-function* cutOff(story: Story, leader: number): Script {
+function* cutOff(story: EtcdNemesis, leader: number): Script {
   story.isolate(leader);
   yield* story.sleepBetween(1200, 2500);
   story.heal();
 }
 
-function* freeze(story: Story, leader: number): Script {
+function* freeze(story: EtcdNemesis, leader: number): Script {
   story.suspend(leader);
   yield* story.sleepBetween(1200, 2500);
   story.unsuspend(leader);
 }
 
-function* hunt(story: Story): Script {
+function* hunt(story: EtcdNemesis): Script {
   const struck: number[] = [];
   yield* story.huntLeaders(3, function* (leader) {
     struck.push(leader);
@@ -33,14 +33,14 @@ function* hunt(story: Story): Script {
   if (struck.length === 3) story.reached(threeStruck);
 }
 
-function* loop(story: Story): Script {
+function* loop(story: EtcdNemesis): Script {
   const [member = 1] = story.some(1);
   yield* story.killInALoop(member, story.random.between(3, 8), 150);
   if (yield* story.untilCaughtUp(member, 5000)) story.reached(looped);
 }
 
 /** Processes are killed and started on what their page caches hold; the power fails only then. A slow disk keeps much in the cache. */
-function* killThenPowerLoss(story: Story): Script {
+function* killThenPowerLoss(story: EtcdNemesis): Script {
   const members = story.some(story.random.between(1, story.members.length));
   for (const member of members) story.slowDisk(member, { syncMinMs: 1, syncMeanMs: 30 });
   for (let round = story.random.between(1, 3); round > 0; round--) {
@@ -57,17 +57,17 @@ function* killThenPowerLoss(story: Story): Script {
   for (const member of members) story.slowDisk(member, usualDisk);
 }
 
-function* slowDisks(story: Story): Script {
+function* slowDisks(story: EtcdNemesis): Script {
   const before = story.commitIndex(story.leader());
   yield* story.slowLeaderDisk(3000, { syncMinMs: 20, syncMeanMs: 100 });
   if (story.commitIndex(story.leader()) > before + 5) story.reached(slowLed);
 }
 
-export const leaderHunt: Scenario = {
+export const leaderHunt: EtcdScenario = {
   name: 'leader-hunt',
-  sentence:
+  description:
     'Whoever leads is struck: by a crash, a cut, a suspension, or a slow disk that follows the lead; and now and then a member is killed again and again as it starts.',
-  members: 5,
+  machines: { etcd: etcd({ members: 5 }) },
   clients: 4,
   durationMs: 25_000,
   workload: registers(mixedRegisters),

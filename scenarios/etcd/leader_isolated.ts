@@ -1,14 +1,14 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const electedMeanwhile = 'a new leader was elected while the old one was cut off';
 const steppedDown = 'the old leader stepped down once it heard of the new term';
 
-export const leaderIsolated: Scenario = {
+export const leaderIsolated: EtcdScenario = {
   name: 'leader-isolated',
-  sentence:
+  description:
     'The leader is cut off from the other members, but not from its clients; the others elect a new one, then the cut heals.',
-  members: 5,
+  machines: { etcd: etcd({ members: 5 }) },
   clients: 5,
   durationMs: 30_000,
   workload: registers(mixedRegisters),

@@ -1,16 +1,15 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 
 const moved = 'the leadership was handed over on request';
 const tooLong = 'a transfer took too long and was given up, and the old leader went on';
 const during = 'a leader crashed while it handed over';
 
-export const leaderTransfer: Scenario = {
+export const leaderTransfer: EtcdScenario = {
   name: 'leader-transfer',
-  sentence:
+  description:
     'The leadership is handed from member to member on request, also to members that are cut off or paused, and while the leader crashes.',
-  members: 5,
-  membersMin: 2,
+  machines: { etcd: etcd({ members: 5, membersMin: 2 }) },
   clients: 4,
   durationMs: 30_000,
   workload: etcdTraffic({ mix: etcdMixes.EtcdPutDeleteLease }),

@@ -1,5 +1,4 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import type { Story } from '../../sim/faults/story.ts';
+import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import {
   handOverMs,
@@ -15,14 +14,14 @@ const parts = 3;
 const restarted = 'a follower was restarted';
 const stood = 'nothing was committed for a while, and the leader stayed';
 
-function* restartFollower(story: Story): Script {
+function* restartFollower(story: EtcdNemesis): Script {
   const [follower = 0] = story.some(1, story.followers());
   yield* story.bounce(follower, story.random.between(50, 500));
   if (yield* story.untilCaughtUp(follower, 2000)) story.reached(restarted);
 }
 
 /** The leader hears the others, but not what they have written. */
-function* standStill(story: Story): Script {
+function* standStill(story: EtcdNemesis): Script {
   const leader = yield* story.untilLeader();
   if (leader === 0) return;
   const followers = story.others(leader);
@@ -32,20 +31,26 @@ function* standStill(story: Story): Script {
   story.release(followers, [leader]);
 }
 
-function* handOver(story: Story): Script {
+function* handOver(story: EtcdNemesis): Script {
   const leader = yield* story.untilLeader();
   if (leader === 0) return;
   yield* story.admin('moveLeader', story.random.pick(story.others(leader)), leader);
 }
 
-export const leaseHandOvers: Scenario = {
+export const leaseHandOvers: EtcdScenario = {
   name: 'lease-handovers',
-  sentence:
+  description:
     'Leases end while the leader hands over again and again, followers are restarted and the log stands still: with their remaining time in the log, none lasts for ever.',
-  members: 3,
+  machines: {
+    etcd: etcd({
+      members: 3,
+      leaseCheckpoints: true,
+      leaseCheckpointMs: 1000,
+      persistLeaseCheckpoints: true,
+    }),
+  },
   clients: 6,
   durationMs: 50_000,
-  member: { leaseCheckpoints: true, leaseCheckpointMs: 1000, persistLeaseCheckpoints: true },
   workload: roles(
     [
       { clients: 1, workload: mourner() },
@@ -65,11 +70,11 @@ export const leaseHandOvers: Scenario = {
       yield* handOver(story);
     }
   },
-  judge: judgeHandOvers,
+  check: judgeHandOvers,
   sometimes: [
     { goal: restarted },
     { goal: stood },
-    { goal: 'a lease ended', when: (_facts, { notes }) => notes.some(({ topic }) => topic === 'ended') },
-    { goal: 'the leader changed', when: (facts) => facts.leaderTerms > 1 },
+    { goal: 'a lease ended', when: ({ notes }) => notes.some(({ topic }) => topic === 'ended') },
+    { goal: 'the leader changed', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
   ],
 };

@@ -1,12 +1,11 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import type { Story } from '../../sim/faults/story.ts';
+import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { judgeLeases, leaseHolders, leaseWindDownMs } from '../workloads/lease_holders.ts';
 
 const pausedOut = 'a leader was paused until another led, and woke up with its leases';
 
 /** Longer than many of the leases last. */
-function* pauseLeader(story: Story): Script {
+function* pauseLeader(story: EtcdNemesis): Script {
   const leader = story.leader();
   if (leader === 0) return;
   story.pause(leader);
@@ -16,19 +15,19 @@ function* pauseLeader(story: Story): Script {
   if (next !== 0) story.reached(pausedOut);
 }
 
-function* stallLeader(story: Story): Script {
+function* stallLeader(story: EtcdNemesis): Script {
   const leader = story.leader();
   if (leader === 0 || !story.stallDisk(leader)) return;
   yield* story.sleepBetween(1000, 5000);
   story.releaseDisk(leader);
 }
 
-function* handOver(story: Story): Script {
+function* handOver(story: EtcdNemesis): Script {
   const leader = story.leader();
   if (leader !== 0) yield* story.admin('moveLeader', story.random.pick(story.others(leader)), leader);
 }
 
-function* cutLeader(story: Story): Script {
+function* cutLeader(story: EtcdNemesis): Script {
   const leader = story.leader();
   if (leader === 0) return;
   story.isolate(leader);
@@ -36,18 +35,18 @@ function* cutLeader(story: Story): Script {
   story.heal();
 }
 
-function* bounceLeader(story: Story): Script {
+function* bounceLeader(story: EtcdNemesis): Script {
   const leader = story.leader();
   if (leader !== 0) yield* story.bounce(leader, story.random.between(50, 2000));
 }
 
 const troubles = [pauseLeader, pauseLeader, stallLeader, handOver, cutLeader, bounceLeader] as const;
 
-export const leaseHoldersStory: Scenario = {
+export const leaseHoldersStory: EtcdScenario = {
   name: 'lease-holders',
-  sentence:
+  description:
     'Clients hold keys by leases while leaders are paused, stalled, cut off, crashed and replaced: no lease ends early, and none lives for ever.',
-  members: 3,
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 5,
   durationMs: 30_000,
   workload: leaseHolders(),
@@ -59,10 +58,10 @@ export const leaseHoldersStory: Scenario = {
     }
   },
   windDownMs: leaseWindDownMs,
-  judge: judgeLeases,
+  check: judgeLeases,
   sometimes: [
     { goal: pausedOut },
-    { goal: 'a lease ended by itself', when: (_, { notes }) => notes.some(({ topic }) => topic === 'gone') },
-    { goal: 'the leader changed', when: (facts) => facts.leaderTerms > 1 },
+    { goal: 'a lease ended by itself', when: ({ notes }) => notes.some(({ topic }) => topic === 'gone') },
+    { goal: 'the leader changed', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
   ],
 };

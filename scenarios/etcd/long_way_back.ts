@@ -1,16 +1,21 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import { usualDisk } from '../../sim/faults/story.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { usualDisk } from '../../sim/faults/nemesis.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
-export const longWayBack: Scenario = {
+export const longWayBack: EtcdScenario = {
   name: 'long-way-back',
-  sentence:
+  description:
     'Members are away, cut off or down, until the others have thrown away the log that they lack: they come back by a snapshot, and some crash while they install it.',
-  members: 3,
+  machines: {
+    etcd: etcd({
+      members: 3,
+      // Small numbers, so that a few seconds away are long; etcd's own tests use them.
+      snapshotCount: 50,
+      catchUpEntries: 10,
+    }),
+  },
   clients: 5,
   durationMs: 30_000,
-  // Small numbers, so that a few seconds away are long; etcd's own tests use them.
-  member: { snapshotCount: 50, catchUpEntries: 10 },
   workload: registers({ ...mixedRegisters, pauseMeanMs: 15 }),
   *nemesis(story) {
     yield* story.untilLeader();
@@ -34,14 +39,17 @@ export const longWayBack: Scenario = {
     }
   },
   sometimes: [
-    { goal: 'a member took a snapshot of its own', when: (facts) => facts.snapshotsSaved > 0 },
+    {
+      goal: 'a member took a snapshot of its own',
+      when: ({ services }) => services.etcd.facts.snapshotsSaved > 0,
+    },
     {
       goal: "a snapshot from the leader replaced a member's state",
-      when: (facts) => facts.snapshotsInstalled > 0,
+      when: ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
     },
     {
       goal: 'a member crashed before a received snapshot took effect, and started from it',
-      when: (facts) => facts.snapshotsFoundAtBoot > 0,
+      when: ({ services }) => services.etcd.facts.snapshotsFoundAtBoot > 0,
     },
   ],
 };

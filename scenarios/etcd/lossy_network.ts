@@ -1,10 +1,10 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
-export const lossyNetwork: Scenario = {
+export const lossyNetwork: EtcdScenario = {
   name: 'lossy-network',
-  sentence: 'Every link loses, doubles and reorders messages, worse and worse, with calm in between.',
-  members: 5,
+  description: 'Every link loses, doubles and reorders messages, worse and worse, with calm in between.',
+  machines: { etcd: etcd({ members: 5 }) },
   clients: 5,
   durationMs: 30_000,
   workload: registers(mixedRegisters),
@@ -23,7 +23,10 @@ export const lossyNetwork: Scenario = {
     }
   },
   sometimes: [
-    { goal: 'more than a hundred messages were lost', when: (facts) => facts.lostMessages > 100 },
-    { goal: 'the leader changed', when: (facts) => facts.leaderTerms > 1 },
+    {
+      goal: 'more than a hundred messages were lost',
+      when: ({ services }) => services.etcd.facts.lostMessages > 100,
+    },
+    { goal: 'the leader changed', when: ({ services }) => services.etcd.facts.leaderTerms > 1 },
   ],
 };

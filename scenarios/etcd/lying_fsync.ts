@@ -1,15 +1,15 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const forgot = 'the member with the lying disk came back with less than it had acknowledged';
 const alone = 'it stopped, because its log was shorter than its leader knew';
 const together = 'all members lost power, one of them with a lying disk';
 
-export const lyingFsync: Scenario = {
+export const lyingFsync: EtcdScenario = {
   name: 'lying-fsync',
-  sentence:
+  description:
     'One disk of four says that it has synced and has not. Its member forgets what it acknowledged whenever it loses power; every acknowledged write must survive all the same, for two honest members have it.',
-  members: 4,
+  machines: { etcd: etcd({ members: 4 }) },
   clients: 4,
   durationMs: 30_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 30 }),

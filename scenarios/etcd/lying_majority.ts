@@ -1,14 +1,14 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const lost = 'after the power failure the cluster had committed less than before';
 const kept = 'the cluster came back with all it had committed, by luck';
 
-export const lyingMajority: Scenario = {
+export const lyingMajority: EtcdScenario = {
   name: 'lying-majority',
-  sentence:
+  description:
     'Most disks lie about fsync, and then the power fails: more than Raft survives. What was promised until then must hold; the writes that are lost are reported as what they are.',
-  members: 5,
+  machines: { etcd: etcd({ members: 5 }) },
   clients: 4,
   durationMs: 20_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 30 }),

@@ -1,11 +1,11 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
-export const majorityCrash: Scenario = {
+export const majorityCrash: EtcdScenario = {
   name: 'majority-crash',
-  sentence:
+  description:
     'While the other followers lag behind, the leader and the majority that has every write lose power at the same instant, and with it whatever their disks had not synced.',
-  members: 5,
+  machines: { etcd: etcd({ members: 5 }) },
   clients: 5,
   durationMs: 30_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 25 }),
@@ -31,7 +31,13 @@ export const majorityCrash: Scenario = {
     }
   },
   sometimes: [
-    { goal: 'a crash lost writes that had not been synced', when: (facts) => facts.droppedSectors > 0 },
-    { goal: 'a torn tail of a write-ahead log was repaired', when: (facts) => facts.repairedBytes > 0 },
+    {
+      goal: 'a crash lost writes that had not been synced',
+      when: ({ services }) => services.etcd.facts.droppedSectors > 0,
+    },
+    {
+      goal: 'a torn tail of a write-ahead log was repaired',
+      when: ({ services }) => services.etcd.facts.repairedBytes > 0,
+    },
   ],
 };

@@ -1,5 +1,4 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import type { Story } from '../../sim/faults/story.ts';
+import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
@@ -13,13 +12,13 @@ const strictRefusals: readonly string[] = [
   'etcdserver: re-configuration failed due to not enough started members',
 ];
 
-function heard(story: Story, answer: string): boolean {
+function heard(story: EtcdNemesis, answer: string): boolean {
   if (strictRefusals.includes(answer)) story.reached(refused);
   return answer === 'ok';
 }
 
 /** A learner's answers count for nothing: not for entries, not for reads, not for a leader's right to lead. */
-function* leaveWithLeader(story: Story, learner: number): Script {
+function* leaveWithLeader(story: EtcdNemesis, learner: number): Script {
   yield* story.untilCaughtUp(learner, 2000);
   const leader = story.leader();
   if (leader === 0 || !story.members.includes(learner)) return;
@@ -29,13 +28,13 @@ function* leaveWithLeader(story: Story, learner: number): Script {
 }
 
 /** Then a change may be too much: once the others have missed it, or before. */
-function* maybeOneDown(story: Story, among: readonly number[]): Script {
+function* maybeOneDown(story: EtcdNemesis, among: readonly number[]): Script {
   if (!story.random.chance(1, 3)) return;
   story.crash(story.random.pick(among));
   if (story.random.chance(2, 3)) yield* story.sleep(3000);
 }
 
-function* grow(story: Story, spare: number): Script {
+function* grow(story: EtcdNemesis, spare: number): Script {
   yield* maybeOneDown(story, story.members);
   const asLearner = story.random.chance(1, 2);
   const answer = yield* story.addMember(spare, asLearner ? 'addLearner' : 'addMember');
@@ -47,7 +46,7 @@ function* grow(story: Story, spare: number): Script {
   }
 }
 
-function* shrink(story: Story): Script {
+function* shrink(story: EtcdNemesis): Script {
   const leader = story.leader();
   const victim = story.random.chance(1, 3) && leader !== 0 ? leader : story.random.pick(story.members);
   yield* maybeOneDown(story, story.others(victim));
@@ -59,15 +58,13 @@ function* shrink(story: Story): Script {
   if (next !== 0 && victim <= 3 && story.commitIndex(next) > before) story.reached(replaced);
 }
 
-export const membershipChurn: Scenario = {
+export const membershipChurn: EtcdScenario = {
   name: 'membership-churn',
-  sentence:
+  description:
     'Machines join as learners or voters, learners are promoted, members and leaders are removed for good, and some crash meanwhile, under load.',
-  members: 3,
-  spares: 4,
+  machines: { etcd: etcd({ members: 3, spares: 4, snapshotCount: 100, catchUpEntries: 20 }) },
   clients: 4,
   durationMs: 45_000,
-  member: { snapshotCount: 100, catchUpEntries: 20 },
   workload: registers(mixedRegisters),
   *nemesis(story) {
     yield* story.untilLeader();

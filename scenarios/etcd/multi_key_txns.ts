@@ -1,17 +1,16 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { judgeMultiKeyTxns, multiKeyTxns } from '../workloads/multi_key_txns.ts';
 
 const unknownTxn = 'a client did not learn whether its txn was done';
 const caughtUp = 'a member that had lost power in the middle of txns caught up';
 
-export const multiKeyTxnsStory: Scenario = {
+export const multiKeyTxnsStory: EtcdScenario = {
   name: 'multi-key-txns',
-  sentence:
+  description:
     'Groups of keys are written, exchanged and read in single txns, some of them nested, while members lose power and leaders are cut off: nobody sees a part of a txn.',
-  members: 3,
+  machines: { etcd: etcd({ members: 3, snapshotCount: 100, catchUpEntries: 10 }) },
   clients: 5,
   durationMs: 25_000,
-  member: { snapshotCount: 100, catchUpEntries: 10 },
   workload: multiKeyTxns({ pauseMeanMs: 25 }),
   *nemesis(story) {
     for (;;) {
@@ -32,6 +31,9 @@ export const multiKeyTxnsStory: Scenario = {
       if (yield* story.untilCaughtUp(first, 4000)) story.reached(caughtUp);
     }
   },
-  judge: judgeMultiKeyTxns,
-  sometimes: [{ goal: unknownTxn, when: (facts) => facts.unknownOperations > 0 }, { goal: caughtUp }],
+  check: judgeMultiKeyTxns,
+  sometimes: [
+    { goal: unknownTxn, when: ({ services }) => services.etcd.facts.unknownOperations > 0 },
+    { goal: caughtUp },
+  ],
 };

@@ -1,5 +1,4 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import type { Story } from '../../sim/faults/story.ts';
+import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
@@ -9,19 +8,19 @@ const inRing =
   'members in a ring, each of which reached only two others, elected nobody or a leader that committed';
 
 /** What any member knows to be committed. */
-function committed(story: Story): number {
+function committed(story: EtcdNemesis): number {
   return Math.max(...story.members.map((member) => story.commitIndex(member)));
 }
 
 /** Three of five are a majority, but no member of the ring sees more than its neighbours: still enough for a leader. */
-function* ring(story: Story): Script {
+function* ring(story: EtcdNemesis): Script {
   const before = committed(story);
   story.ring();
   yield* story.sleepBetween(1500, 4000);
   if (committed(story) > before || story.leader() === 0) story.reached(inRing);
 }
 
-function* bridge(story: Story): Script {
+function* bridge(story: EtcdNemesis): Script {
   const [member = 1] = story.some(1);
   const before = committed(story);
   story.bridge(member);
@@ -30,7 +29,7 @@ function* bridge(story: Story): Script {
 }
 
 /** In groups of at most two of five, nothing can be committed. */
-function* threeGroups(story: Story): Script {
+function* threeGroups(story: EtcdNemesis): Script {
   const [alone = 1, ...rest] = story.some(story.members.length);
   story.partition([alone], rest.slice(0, 2), rest.slice(2));
   // What was acknowledged before may still become known as committed.
@@ -40,18 +39,18 @@ function* threeGroups(story: Story): Script {
   if (committed(story) === before) story.reached(inThree);
 }
 
-function* anySplit(story: Story): Script {
+function* anySplit(story: EtcdNemesis): Script {
   story.split(story.random.between(2, 4));
   yield* story.sleepBetween(500, 3000);
 }
 
 const shapes = [ring, bridge, threeGroups, anySplit] as const;
 
-export const oddPartitions: Scenario = {
+export const oddPartitions: EtcdScenario = {
   name: 'odd-partitions',
-  sentence:
+  description:
     'The network falls apart in odd shapes: a ring in which each member reaches two others, two halves with a bridge, three groups without a majority.',
-  members: 5,
+  machines: { etcd: etcd({ members: 5 }) },
   clients: 5,
   durationMs: 25_000,
   workload: registers(mixedRegisters),

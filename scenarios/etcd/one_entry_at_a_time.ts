@@ -1,13 +1,12 @@
 import { nsPerMs } from '../../core/limits.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import type { Story } from '../../sim/faults/story.ts';
+import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const overwritten = 'entries of one leader were overwritten by another';
 
 /** The leader goes on with one friend: without the others, or without a part of what it says to them. */
-function* fewFriends(story: Story): Script {
+function* fewFriends(story: EtcdNemesis): Script {
   const leader = yield* story.untilLeader();
   if (leader === 0) return;
   const [friend = 1, ...far] = story.random.shuffle(story.others(leader));
@@ -21,7 +20,7 @@ function* fewFriends(story: Story): Script {
 }
 
 /** The leader is out of the way, and the others go on without it; now and then their new leader, too, is lost at once. */
-function* changeOfGuard(story: Story): Script {
+function* changeOfGuard(story: EtcdNemesis): Script {
   const leader = story.leader();
   if (leader === 0) return;
   story.isolate(leader);
@@ -36,20 +35,19 @@ function* changeOfGuard(story: Story): Script {
   story.heal();
 }
 
-function* leaderDown(story: Story): Script {
+function* leaderDown(story: EtcdNemesis): Script {
   const leader = story.leader();
   if (leader !== 0) yield* story.bounce(leader, story.random.between(100, 2500));
 }
 
-export const oneEntryAtATime: Scenario = {
+export const oneEntryAtATime: EtcdScenario = {
   name: 'one-entry-at-a-time',
-  sentence:
+  description:
     'Appends carry one entry each and travel slowly, while leaders are left with few friends, lose their voice or go down, one after the other.',
-  members: 5,
+  machines: { etcd: etcd({ members: 5, messageBytesMax: 1, snapshotCount: 100, catchUpEntries: 20 }) },
   clients: 5,
   durationMs: 40_000,
   links: { delayMinNs: 10 * nsPerMs, delayMeanNs: 15 * nsPerMs },
-  member: { messageBytesMax: 1, snapshotCount: 100, catchUpEntries: 20 },
   workload: registers({ ...mixedRegisters, pauseMeanMs: 120 }),
   *nemesis(story) {
     yield* story.untilLeader();
@@ -61,7 +59,7 @@ export const oneEntryAtATime: Scenario = {
     }
   },
   sometimes: [
-    { goal: overwritten, when: (facts) => facts.truncatedEntries > 0 },
-    { goal: 'three leaders in a run', when: (facts) => facts.leaderTerms > 2 },
+    { goal: overwritten, when: ({ services }) => services.etcd.facts.truncatedEntries > 0 },
+    { goal: 'three leaders in a run', when: ({ services }) => services.etcd.facts.leaderTerms > 2 },
   ],
 };

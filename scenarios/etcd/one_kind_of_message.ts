@@ -1,5 +1,4 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import type { Story } from '../../sim/faults/story.ts';
+import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
@@ -21,7 +20,7 @@ const kinds = [
 ] as const;
 
 /** Between some of the members, some kinds of messages are lost or kept back; everything else gets through. */
-function distort(story: Story): void {
+function distort(story: EtcdNemesis): void {
   const { random } = story;
   const from = story.some(random.between(1, 2));
   const to = story.some(random.between(1, story.members.length));
@@ -31,7 +30,7 @@ function distort(story: Story): void {
 }
 
 /** Nothing reaches the leader any more, and it does not hear that it has handed over. */
-function* deafLeader(story: Story, leader: number): Script {
+function* deafLeader(story: EtcdNemesis, leader: number): Script {
   const others = story.others(leader);
   story.hold(others, [leader]);
   story.ask('moveLeader', story.random.pick(others), leader);
@@ -45,7 +44,7 @@ function* deafLeader(story: Story, leader: number): Script {
   yield* story.sleepBetween(1, 100);
 }
 
-function* stillLeader(story: Story, leader: number): Script {
+function* stillLeader(story: EtcdNemesis, leader: number): Script {
   story.pause(leader);
   yield* story.sleepBetween(300, 5000);
   story.resume(leader);
@@ -53,14 +52,13 @@ function* stillLeader(story: Story, leader: number): Script {
   yield* story.sleepBetween(50, 1500);
 }
 
-export const oneKindOfMessage: Scenario = {
+export const oneKindOfMessage: EtcdScenario = {
   name: 'one-kind-of-message',
-  sentence:
+  description:
     'Messages of a few kinds are lost or kept back, or come again, while the leader stands still, is deaf, hands over or goes down.',
-  members: 3,
+  machines: { etcd: etcd({ members: 3, snapshotCount: 100, catchUpEntries: 10 }) },
   clients: 6,
   durationMs: 25_000,
-  member: { snapshotCount: 100, catchUpEntries: 10 },
   workload: registers({ ...mixedRegisters, get: 60, pauseMeanMs: 30 }),
   *nemesis(story) {
     for (;;) {

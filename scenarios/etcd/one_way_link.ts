@@ -1,14 +1,14 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const deafSteppedDown = 'a leader that could speak but not hear stepped down';
 const muteStayed = 'a follower that could hear but not speak did not depose the leader';
 
-export const oneWayLink: Scenario = {
+export const oneWayLink: EtcdScenario = {
   name: 'one-way-link',
-  sentence:
+  description:
     'Links fail in one direction: first the leader can speak but not hear, then a follower can hear but not speak.',
-  members: 5,
+  machines: { etcd: etcd({ members: 5 }) },
   clients: 5,
   durationMs: 30_000,
   workload: registers(mixedRegisters),

@@ -1,16 +1,16 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import { usualDisk } from '../../sim/faults/story.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { usualDisk } from '../../sim/faults/nemesis.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 import { turnedAwayTopic } from '../workloads/traffic.ts';
 
 const turnedAway = 'so much arrived while a disk stood still that some was turned away';
 const workedOff = 'the cluster worked off what had piled up, and kept up again';
 
-export const openLoop: Scenario = {
+export const openLoop: EtcdScenario = {
   name: 'open-loop',
-  sentence:
+  description:
     'Operations arrive whether the cluster answers or not. The leader’s disk stands still and others are slow; what arrives piles up, and must be worked off when the disks go on.',
-  members: 3,
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 8,
   durationMs: 25_000,
   workload: registers({
@@ -39,7 +39,7 @@ export const openLoop: Scenario = {
     }
   },
   sometimes: [
-    { goal: turnedAway, when: (_facts, { notes }) => notes.some(({ topic }) => topic === turnedAwayTopic) },
+    { goal: turnedAway, when: ({ notes }) => notes.some(({ topic }) => topic === turnedAwayTopic) },
     { goal: workedOff },
   ],
 };

@@ -1,13 +1,13 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const wokeUpDeposed = 'a leader woke up after another had taken its place';
 
-export const pausedLeader: Scenario = {
+export const pausedLeader: EtcdScenario = {
   name: 'paused-leader',
-  sentence:
+  description:
     'The leader stops in the middle of its work (a long pause of the process) and wakes up after the others have gone on without it.',
-  members: 5,
+  machines: { etcd: etcd({ members: 5 }) },
   clients: 5,
   durationMs: 30_000,
   workload: registers({ ...mixedRegisters, get: 60 }),

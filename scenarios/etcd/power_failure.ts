@@ -1,13 +1,13 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const cameBack = 'all members were without power at once, and the cluster came back';
 
-export const powerFailure: Scenario = {
+export const powerFailure: EtcdScenario = {
   name: 'power-failure',
-  sentence:
+  description:
     'The whole machine room loses power under load; when it comes back, only what was synced is left, and no acknowledged write may be missing.',
-  members: 5,
+  machines: { etcd: etcd({ members: 5 }) },
   clients: 5,
   durationMs: 30_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 20 }),
@@ -28,6 +28,9 @@ export const powerFailure: Scenario = {
   },
   sometimes: [
     { goal: cameBack },
-    { goal: 'a crash lost writes that had not been synced', when: (facts) => facts.droppedSectors > 0 },
+    {
+      goal: 'a crash lost writes that had not been synced',
+      when: ({ services }) => services.etcd.facts.droppedSectors > 0,
+    },
   ],
 };

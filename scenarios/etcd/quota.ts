@@ -1,7 +1,8 @@
 import type { ClientRequest } from '../../core/api/rpcs.ts';
 import { nodeId } from '../../core/base/ids.ts';
 import { bytes, endOfKeys, prefixRange } from '../../core/client/keys.ts';
-import type { Scenario, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { judgeAlarms, noSpace } from '../workloads/space.ts';
 import { noted } from '../workloads/traffic.ts';
@@ -70,14 +71,13 @@ function* empty({ etcd, members }: WorkloadClient): Script<boolean> {
   return true;
 }
 
-export const quota: Scenario = {
+export const quota: EtcdScenario = {
   name: 'quota',
-  sentence:
+  description:
     'Writers fill the database until the quota stops them; then somebody deletes, compacts, defragments and disarms the alarm, while members crash.',
-  members: 3,
+  machines: { etcd: etcd({ members: 3, quotaBytes: 700 * 1024, snapshotCount: 200, catchUpEntries: 20 }) },
   clients: 4,
   durationMs: 20_000,
-  member: { quotaBytes: 700 * 1024, snapshotCount: 200, catchUpEntries: 20 },
   workload: quotaLoad,
   *nemesis(story) {
     yield* story.untilLeader();
@@ -99,7 +99,7 @@ export const quota: Scenario = {
     }
   },
   windDownMs: quotaWindDownMs,
-  judge: judgeAlarms,
+  check: judgeAlarms,
   sometimes: [
     noted('the database was full', 'full'),
     noted('a full database still answered and deleted', 'deleted'),

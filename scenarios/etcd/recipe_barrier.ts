@@ -8,18 +8,13 @@ import {
   type Crossing,
   type Passage,
 } from '../../sim/services/etcd/checkers/recipes/barriers.ts';
-import type { Scenario, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import {
-  checkOf,
-  counted,
-  nameOf,
-  recipeTroubles,
-  Topic,
-  troubleWords,
-  withoutGaps,
-} from '../workloads/recipes.ts';
+import { checkOf, nameOf, recipeTroubles, Topic, troubleWords, withoutGaps } from '../workloads/recipes.ts';
+import { msg } from '../../sim/base/message.ts';
+import type { PropertyReport } from '../../sim/trace/violation.ts';
 
 const ttlSeconds = 2;
 /** Participants of every round: clients 1 to 3. Client 4 keeps the gate before each round. */
@@ -136,7 +131,7 @@ function barrierFacts(observed: Observed): { readonly rounds: number; readonly c
   return { rounds: rounds.size, cameAgain: again.length };
 }
 
-function judgeBarrier(observed: Observed): ScenarioCheck[] {
+function judgeBarrier(observed: Observed): PropertyReport[] {
   const entries = passagesOf(observed, came, passed);
   // Who lost a session, before or after it was let in, has left as far as the others can know; so may have who was still waiting when
   // the run ended.
@@ -152,49 +147,49 @@ function judgeBarrier(observed: Observed): ScenarioCheck[] {
   return [
     checkOf(
       {
-        name: 'all begin together',
+        id: 'barrier/enter-together',
         guarantee:
           'nobody passes a double barrier before every participant has come (etcd: recipe.DoubleBarrier)',
       },
-      counted(entries.length, 'arrival'),
+      msg('check/arrivals', '{count} arrivals', { count: entries.length }),
       checkBarrier(entries, participants),
       (position) => entries[position]?.returnNs ?? 0,
     ),
     checkOf(
       {
-        name: 'all end together',
+        id: 'barrier/leave-together',
         guarantee: 'nobody has left a double barrier before all have, or their sessions ended',
       },
-      counted(exits.length, 'departure'),
+      msg('check/departures', '{count} departures', { count: exits.length }),
       checkBarrier(exits, participants),
       (position) => exits[position]?.returnNs ?? 0,
     ),
     checkOf(
       {
-        name: 'a closed gate stays closed',
+        id: 'barrier/blocks-while-held',
         guarantee: 'nobody passes a barrier while it is held (etcd: recipe.Barrier)',
       },
-      counted(crossings.length, 'crossing'),
+      msg('check/crossings', '{count} crossings', { count: crossings.length }),
       checkGate(closuresOf(observed), crossings),
       (position) => crossings[position]?.returnNs ?? 0,
     ),
   ];
 }
 
-export const recipeBarrier: Scenario = withoutGaps({
+export const recipeBarrier: EtcdScenario = withoutGaps({
   name: 'recipe-barrier',
-  sentence: `Three clients work in rounds that all begin and all end together, behind a gate that a fourth opens and closes, ${troubleWords}; some die while they wait, and come again.`,
-  members: 3,
+  description: `Three clients work in rounds that all begin and all end together, behind a gate that a fourth opens and closes, ${troubleWords}; some die while they wait, and come again.`,
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 4,
   durationMs: 30_000,
   workload: barrierWorkload(),
   nemesis: recipeTroubles,
   sometimes: [
-    { goal: 'five rounds were finished', when: (_, observed) => barrierFacts(observed).rounds >= 5 },
+    { goal: 'five rounds were finished', when: (observed) => barrierFacts(observed).rounds >= 5 },
     {
       goal: 'a participant died waiting, came again, and its round was finished',
-      when: (_, observed) => barrierFacts(observed).cameAgain > 0,
+      when: (observed) => barrierFacts(observed).cameAgain > 0,
     },
   ],
-  judge: judgeBarrier,
+  check: judgeBarrier,
 });

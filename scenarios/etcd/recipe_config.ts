@@ -3,10 +3,13 @@ import { bytes, prefixRange, text } from '../../core/client/keys.ts';
 import { ConfigFollower, publish } from '../../core/client/recipes/follow.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { checkFollowers, type View } from '../../sim/services/etcd/checkers/recipes/followers.ts';
-import type { Scenario, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, counted, nameOf, recipeTroubles, Topic, troubleWords } from '../workloads/recipes.ts';
+import { checkOf, nameOf, recipeTroubles, Topic, troubleWords } from '../workloads/recipes.ts';
+import { msg } from '../../sim/base/message.ts';
+import type { PropertyReport } from '../../sim/trace/violation.ts';
 
 const prefix = bytes('config/');
 /** Changed together, always. */
@@ -106,7 +109,7 @@ function lastFollowers(views: readonly View[], clientOf: (position: number) => s
   return [...new Map(views.map(({ follower: name }, at) => [clientOf(at), name])).values()];
 }
 
-function judgeConfig(observed: Observed): ScenarioCheck[] {
+function judgeConfig(observed: Observed): PropertyReport[] {
   const notes = view.of(observed);
   const views = notes.map(({ data }) => data);
   const [end] = last.of(observed);
@@ -119,30 +122,36 @@ function judgeConfig(observed: Observed): ScenarioCheck[] {
   return [
     checkOf(
       {
-        name: 'every watcher gets the last configuration',
+        id: 'config/convergence',
         guarantee:
           'followers never go back, agree on each revision, and end with the last configuration (etcd API: watch, resumable)',
       },
-      `${counted(views.length, 'view')}, ${readAgain} times all was read again`,
+      msg('config/checked', '{views} views, {reloads} times all was read again', {
+        views: views.length,
+        reloads: readAgain,
+      }),
       found,
       (position) => notes[position]?.ns ?? 0,
     ),
     {
-      name: 'no configuration is a mixture',
+      id: 'config/atomic-updates',
       guarantee: 'values that were changed in one txn are seen together (etcd API: watch, atomic)',
-      detail: counted(views.length, 'view'),
+      detail: msg('check/views', '{count} views', { count: views.length }),
       violations: mixed.of(observed).map((note) => ({
-        sentence: `${nameOf(note)} had the configuration ${note.data.content}, which nobody published`,
+        ...msg('config/mixed', '{client} had the configuration {content}, which nobody published', {
+          client: nameOf(note),
+          content: note.data.content,
+        }),
         atNs: note.ns,
       })),
     },
   ];
 }
 
-export const recipeConfig: Scenario = {
+export const recipeConfig: EtcdScenario = {
   name: 'recipe-config',
-  sentence: `A configuration changes all the time and its history is compacted away, ${troubleWords}; whoever follows it ends with the last.`,
-  members: 3,
+  description: `A configuration changes all the time and its history is compacted away, ${troubleWords}; whoever follows it ends with the last.`,
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 4,
   durationMs: 20_000,
   workload: configWorkload(),
@@ -150,10 +159,10 @@ export const recipeConfig: Scenario = {
   sometimes: [
     {
       goal: 'a follower’s place in the history was compacted, and it read all again',
-      when: (_, observed) => configFacts(observed).readAgain > 0,
+      when: (observed) => configFacts(observed).readAgain > 0,
     },
-    { goal: 'it was followed to the end', when: (_, observed) => observed.woundDown },
+    { goal: 'it was followed to the end', when: (observed) => observed.woundDown },
   ],
   windDownMs: 40_000,
-  judge: judgeConfig,
+  check: judgeConfig,
 };

@@ -7,10 +7,13 @@ import {
   type Registration,
   type Sighting,
 } from '../../sim/services/etcd/checkers/recipes/discovery.ts';
-import type { Scenario, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, counted, nameOf, recipeTroubles, Topic, troubleWords } from '../workloads/recipes.ts';
+import { checkOf, nameOf, recipeTroubles, Topic, troubleWords } from '../workloads/recipes.ts';
+import { msg } from '../../sim/base/message.ts';
+import type { PropertyReport } from '../../sim/trace/violation.ts';
 
 const ttlSeconds = 3;
 const service = bytes('services/shop');
@@ -126,7 +129,7 @@ function discoveryFacts(observed: Observed): { readonly expired: number } {
   return { expired: new Set(gone.map(({ data }) => data.instance)).size };
 }
 
-function judgeDiscovery(observed: Observed): ScenarioCheck[] {
+function judgeDiscovery(observed: Observed): PropertyReport[] {
   const registrations = registrationsOf(observed);
   const notes = listing.of(observed);
   const sightings = notes.map((note): Sighting => ({ watcher: nameOf(note), ns: note.ns, ...note.data }));
@@ -135,34 +138,41 @@ function judgeDiscovery(observed: Observed): ScenarioCheck[] {
   return [
     checkOf(
       {
-        name: 'who crashes leaves the list in time',
+        id: 'discovery/timely-removal',
         guarantee:
           'an instance leaves the list when its lease is over, and not before: within its time to live and a bound of its crash while the cluster is well',
       },
-      `${counted(registrations.length, 'instance')}, ${discoveryFacts(observed).expired} seen to leave after a crash`,
+      msg('discovery/checked', '{instances} instances, {expired} seen to leave after a crash', {
+        instances: registrations.length,
+        expired: discoveryFacts(observed).expired,
+      }),
       checkRegistrations(registrations, sightings, { calmNs, slackNs: slackMs * nsPerMs }),
       (position) => notes[position]?.ns ?? 0,
     ),
   ];
 }
 
-export const recipeDiscovery: Scenario = {
+export const recipeDiscovery: EtcdScenario = {
   name: 'recipe-discovery',
-  sentence: `Instances of a service come, live, leave and crash, and others keep a list of those that are there, ${troubleWords}.`,
-  members: 3,
+  description: `Instances of a service come, live, leave and crash, and others keep a list of those that are there, ${troubleWords}.`,
+  machines: {
+    etcd: etcd({
+      members: 3,
+      // A watcher that catches up by one revision a second lists the dead for longer than this story allows.
+      watchSyncIntervalMs: 100,
+    }),
+  },
   clients: 4,
   durationMs: 20_000,
-  // A watcher that catches up by one revision a second lists the dead for longer than this story allows.
-  member: { watchSyncIntervalMs: 100 },
   workload: discoveryWorkload(),
   nemesis: recipeTroubles,
   sometimes: [
     {
       goal: 'three instances that crashed were seen to leave the list',
-      when: (_, observed) => discoveryFacts(observed).expired >= 3,
+      when: (observed) => discoveryFacts(observed).expired >= 3,
     },
-    { goal: 'the lists were followed to the end', when: (_, observed) => observed.woundDown },
+    { goal: 'the lists were followed to the end', when: (observed) => observed.woundDown },
   ],
   windDownMs: 40_000,
-  judge: judgeDiscovery,
+  check: judgeDiscovery,
 };

@@ -9,18 +9,13 @@ import {
   checkSoleOwner,
   type Hold,
 } from '../../sim/services/etcd/checkers/recipes/exclusion.ts';
-import type { Scenario, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import {
-  checkOf,
-  counted,
-  nameOf,
-  recipeTroubles,
-  Topic,
-  troubleWords,
-  withoutGaps,
-} from '../workloads/recipes.ts';
+import { checkOf, nameOf, recipeTroubles, Topic, troubleWords, withoutGaps } from '../workloads/recipes.ts';
+import { msg } from '../../sim/base/message.ts';
+import type { PropertyReport } from '../../sim/trace/violation.ts';
 
 const ttlSeconds = 2;
 const electionName = bytes('election');
@@ -119,7 +114,7 @@ function electionFacts(observed: Observed): { readonly overlaps: number; readonl
   return { overlaps: checkExclusion(holdsOf(observed), []).overlaps, refused: refused.of(observed).length };
 }
 
-function judgeElection(observed: Observed): ScenarioCheck[] {
+function judgeElection(observed: Observed): PropertyReport[] {
   const holds = holdsOf(observed);
   const sightings = seen.of(observed);
   const said = saying.of(observed).map(({ data }) => ({ election: 'the election', ...data }));
@@ -131,31 +126,31 @@ function judgeElection(observed: Observed): ScenarioCheck[] {
   return [
     checkOf(
       {
-        name: 'one leader at a time',
+        id: 'election/single-leader',
         guarantee:
           'leaders’ tokens are unique and grow, and while a leader’s session is certainly alive nobody else is elected (etcd: concurrency.Election)',
       },
-      counted(holds.length, 'leadership'),
+      msg('check/leaderships', '{count} leaderships', { count: holds.length }),
       [...tokens, ...sole],
       (position) => holds[position]?.returnNs ?? 0,
     ),
     checkOf(
       {
-        name: 'observers see leaders in order',
+        id: 'election/observer-order',
         guarantee:
           'who watches an election sees leaders by growing token and each one’s proclamations in order',
       },
-      counted(sightings.length, 'sighting'),
+      msg('check/sightings', '{count} sightings', { count: sightings.length }),
       checkObservers(said, views),
       (position) => sightings[position]?.ns ?? 0,
     ),
   ];
 }
 
-export const recipeElection: Scenario = withoutGaps({
+export const recipeElection: EtcdScenario = withoutGaps({
   name: 'recipe-election',
-  sentence: `Clients campaign, lead, proclaim and resign, and one watches who leads, ${troubleWords}; some leaders sleep through their lease and proclaim all the same.`,
-  members: 3,
+  description: `Clients campaign, lead, proclaim and resign, and one watches who leads, ${troubleWords}; some leaders sleep through their lease and proclaim all the same.`,
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 4,
   durationMs: 30_000,
   workload: electionWorkload(),
@@ -163,12 +158,12 @@ export const recipeElection: Scenario = withoutGaps({
   sometimes: [
     {
       goal: 'two believed to lead at the same time',
-      when: (_, observed) => electionFacts(observed).overlaps > 0,
+      when: (observed) => electionFacts(observed).overlaps > 0,
     },
     {
       goal: 'a leader of the past could not proclaim',
-      when: (_, observed) => electionFacts(observed).refused > 0,
+      when: (observed) => electionFacts(observed).refused > 0,
     },
   ],
-  judge: judgeElection,
+  check: judgeElection,
 });

@@ -3,10 +3,13 @@ import { bytes, prefixRange, text } from '../../core/client/keys.ts';
 import { Mirror, type MirrorEnds } from '../../core/client/recipes/mirror.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { checkFollowers } from '../../sim/services/etcd/checkers/recipes/followers.ts';
-import type { Scenario, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, counted, recipeTroubles, Topic, troubleWords } from '../workloads/recipes.ts';
+import { checkOf, recipeTroubles, Topic, troubleWords } from '../workloads/recipes.ts';
+import { msg, verbatim } from '../../sim/base/message.ts';
+import type { PropertyReport } from '../../sim/trace/violation.ts';
 
 const source = bytes('source/');
 const copy = bytes('copy/');
@@ -133,7 +136,7 @@ function mirrorFacts(observed: Observed): { readonly lost: number; readonly read
   return { lost, readAgain: again.of(observed).length };
 }
 
-function judgeMirror(observed: Observed): ScenarioCheck[] {
+function judgeMirror(observed: Observed): PropertyReport[] {
   const notes = view.of(observed);
   const views = notes.map(({ data }) => data);
   const compared = views.filter(({ follower }) => follower === 'source').length;
@@ -141,32 +144,39 @@ function judgeMirror(observed: Observed): ScenarioCheck[] {
   return [
     checkOf(
       {
-        name: 'a copy is the source of one revision',
+        id: 'mirror/consistent-copy',
         guarantee:
           'copy and position change together, never go back, and are what the source was then (etcd: make-mirror)',
       },
-      `${counted(views.length - compared, 'look')}, ${compared} compared`,
+      msg('mirror/checked', '{views} looks, {compared} compared', {
+        views: views.length - compared,
+        compared,
+      }),
       checkFollowers(views, null),
       (position) => notes[position]?.ns ?? 0,
     ),
     {
-      name: 'the copy is equal in the end',
+      id: 'mirror/convergence',
       guarantee: 'when nothing is written any more the copy becomes equal to the source',
-      detail: ends.length === 0 ? 'not looked at' : (ends[0]?.data.copy ?? ''),
+      detail:
+        ends.length === 0 ? msg('mirror/not-checked', 'not looked at') : verbatim(ends[0]?.data.copy ?? ''),
       violations: ends
         .filter(({ data }) => data.source !== data.copy)
         .map(({ ns, data }) => ({
-          sentence: `the copy ended with ${data.copy}, the source with ${data.source}`,
+          ...msg('mirror/copy-differs', 'the copy ended with {copy}, the source with {source}', {
+            copy: data.copy,
+            source: data.source,
+          }),
           atNs: ns,
         })),
     },
   ];
 }
 
-export const recipeMirror: Scenario = {
+export const recipeMirror: EtcdScenario = {
   name: 'recipe-mirror',
-  sentence: `Two clients copy the same keys, crash and overtake each other, while a third writes and compacts, ${troubleWords}; the copy is always what the source was.`,
-  members: 3,
+  description: `Two clients copy the same keys, crash and overtake each other, while a third writes and compacts, ${troubleWords}; the copy is always what the source was.`,
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 4,
   durationMs: 20_000,
   workload: mirrorWorkload(),
@@ -174,14 +184,14 @@ export const recipeMirror: Scenario = {
   sometimes: [
     {
       goal: 'one that copied was overtaken, and gave up',
-      when: (_, observed) => mirrorFacts(observed).lost > 0,
+      when: (observed) => mirrorFacts(observed).lost > 0,
     },
     {
       goal: 'the place in the history was compacted, and all was read again',
-      when: (_, observed) => mirrorFacts(observed).readAgain > 0,
+      when: (observed) => mirrorFacts(observed).readAgain > 0,
     },
-    { goal: 'all came to the end', when: (_, observed) => observed.woundDown },
+    { goal: 'all came to the end', when: (observed) => observed.woundDown },
   ],
   windDownMs: 40_000,
-  judge: judgeMirror,
+  check: judgeMirror,
 };

@@ -4,10 +4,13 @@ import { bytes, endOfKeys, text } from '../../core/client/keys.ts';
 import { withNamespace } from '../../core/client/recipes/namespace.ts';
 import type { KeyValue } from '../../core/store/mvcc/revision.ts';
 import type { Event } from '../../core/store/watch/messages.ts';
-import type { Scenario, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { nameOf, recipeTroubles, Topic, troubleWords } from '../workloads/recipes.ts';
+import { msg } from '../../sim/base/message.ts';
+import type { PropertyReport } from '../../sim/trace/violation.ts';
 
 /** Neighbours: where the keys of one end, those of the other begin. */
 const tenants = ['a', 'b'] as const;
@@ -133,26 +136,30 @@ function namespaceFacts(observed: Observed): { readonly pairs: number; readonly 
   };
 }
 
-function judgeNamespace(observed: Observed): ScenarioCheck[] {
+function judgeNamespace(observed: Observed): PropertyReport[] {
   const { pairs, removed } = namespaceFacts(observed);
   return [
     {
-      name: 'tenants see their own keys only',
+      id: 'namespace/isolation',
       guarantee:
         'nothing that goes through a namespace shows a key outside of its prefix, or one with the prefix (etcd: namespace)',
-      detail: `${pairs} pairs shown, ${removed} removed`,
+      detail: msg('namespace/checked', '{pairs} pairs shown, {removed} removed', { pairs, removed }),
       violations: foreign.of(observed).map((note) => ({
-        sentence: `${nameOf(note)} of tenant ${note.data.tenant} saw what is not its own, by ${note.data.what}`,
+        ...msg('namespace/foreign-key', '{client} of tenant {tenant} saw what is not its own, by {access}', {
+          client: nameOf(note),
+          tenant: note.data.tenant,
+          access: note.data.what,
+        }),
         atNs: note.ns,
       })),
     },
   ];
 }
 
-export const recipeNamespace: Scenario = {
+export const recipeNamespace: EtcdScenario = {
   name: 'recipe-namespace',
-  sentence: `Two tenants with neighbouring prefixes read, write and delete what for them are all keys, ${troubleWords}; neither ever meets the other.`,
-  members: 3,
+  description: `Two tenants with neighbouring prefixes read, write and delete what for them are all keys, ${troubleWords}; neither ever meets the other.`,
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 4,
   durationMs: 15_000,
   workload: namespaceWorkload(),
@@ -160,12 +167,12 @@ export const recipeNamespace: Scenario = {
   sometimes: [
     {
       goal: 'a tenant removed ranges without end',
-      when: (_, observed) => namespaceFacts(observed).removed > 20,
+      when: (observed) => namespaceFacts(observed).removed > 20,
     },
     {
       goal: 'five hundred pairs were looked at',
-      when: (_, observed) => namespaceFacts(observed).pairs > 500,
+      when: (observed) => namespaceFacts(observed).pairs > 500,
     },
   ],
-  judge: judgeNamespace,
+  check: judgeNamespace,
 };

@@ -4,10 +4,13 @@ import { bytes, text } from '../../core/client/keys.ts';
 import { publish, SelfMetadata } from '../../core/client/recipes/follow.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { checkFollowers } from '../../sim/services/etcd/checkers/recipes/followers.ts';
-import type { Scenario, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, counted, nameOf, recipeTroubles, Topic, troubleWords } from '../workloads/recipes.ts';
+import { checkOf, nameOf, recipeTroubles, Topic, troubleWords } from '../workloads/recipes.ts';
+import { msg } from '../../sim/base/message.ts';
+import type { PropertyReport } from '../../sim/trace/violation.ts';
 
 const prefix = bytes('metadata/');
 const addresses = ['10.0.0.1', '10.0.0.2', '10.0.0.3'];
@@ -82,7 +85,7 @@ function metadataFacts(observed: Observed): { readonly readAgain: number } {
   return { readAgain: again.of(observed).length };
 }
 
-function judgeMetadata(observed: Observed): ScenarioCheck[] {
+function judgeMetadata(observed: Observed): PropertyReport[] {
   const notes = answered.of(observed);
   const views = notes.map((note) => ({ follower: nameOf(note), ...note.data }));
   const final = views.reduce((a, b) => (b.revision > a.revision ? b : a), { revision: 0, content: '' });
@@ -91,29 +94,36 @@ function judgeMetadata(observed: Observed): ScenarioCheck[] {
   return [
     checkOf(
       {
-        name: 'servers of metadata agree',
+        id: 'metadata/agreement',
         guarantee: 'servers never go back, tell the same at the same revision, and end alike',
       },
-      `${counted(views.length, 'view')}, ${metadataFacts(observed).readAgain} times all was read again`,
+      msg('metadata/checked', '{views} views, {reloads} times all was read again', {
+        views: views.length,
+        reloads: metadataFacts(observed).readAgain,
+      }),
       found,
       (position) => notes[position]?.ns ?? 0,
     ),
     {
-      name: 'a machine is told about itself',
+      id: 'metadata/correct-owner',
       guarantee: 'an answer is put together from mapping and data of one revision (etcd API: watch, atomic)',
-      detail: counted(views.length * addresses.length, 'answer'),
+      detail: msg('check/answers', '{count} answers', { count: views.length * addresses.length }),
       violations: wrong.of(observed).map((note) => ({
-        sentence: `${nameOf(note)} told ${note.data.address} what belongs to ${note.data.owner}`,
+        ...msg('metadata/wrong-owner', '{client} told {address} what belongs to {owner}', {
+          client: nameOf(note),
+          address: note.data.address,
+          owner: note.data.owner,
+        }),
         atNs: note.ns,
       })),
     },
   ];
 }
 
-export const recipeSelfMetadata: Scenario = {
+export const recipeSelfMetadata: EtcdScenario = {
   name: 'recipe-self-metadata',
-  sentence: `Machines move between nodes and are told about themselves by the address they ask from, ${troubleWords}; none is told about another.`,
-  members: 3,
+  description: `Machines move between nodes and are told about themselves by the address they ask from, ${troubleWords}; none is told about another.`,
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 4,
   durationMs: 20_000,
   workload: metadataWorkload(),
@@ -121,10 +131,10 @@ export const recipeSelfMetadata: Scenario = {
   sometimes: [
     {
       goal: 'a server’s place in the history was compacted, and it read all again',
-      when: (_, observed) => metadataFacts(observed).readAgain > 0,
+      when: (observed) => metadataFacts(observed).readAgain > 0,
     },
-    { goal: 'all servers came to the end', when: (_, observed) => observed.woundDown },
+    { goal: 'all servers came to the end', when: (observed) => observed.woundDown },
   ],
   windDownMs: 30_000,
-  judge: judgeMetadata,
+  check: judgeMetadata,
 };

@@ -3,10 +3,13 @@ import type { Task } from '../../core/client/api.ts';
 import { bytes, text } from '../../core/client/keys.ts';
 import { type Committed, type Isolation, transact, type Transaction } from '../../core/client/recipes/stm.ts';
 import { checkBalances, checkTransactions } from '../../sim/services/etcd/checkers/recipes/transactions.ts';
-import type { Scenario, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, counted, recipeTroubles, Topic, troubleWords } from '../workloads/recipes.ts';
+import { checkOf, recipeTroubles, Topic, troubleWords } from '../workloads/recipes.ts';
+import { msg } from '../../sim/base/message.ts';
+import type { PropertyReport } from '../../sim/trace/violation.ts';
 
 const accounts = ['a', 'b', 'c', 'd', 'e'].map((name) => bytes(`accounts/${name}`));
 const startAmount = 100;
@@ -94,25 +97,28 @@ function bankFacts(observed: Observed): { readonly conflicts: number; readonly b
   return { conflicts, balances: balance.of(observed).length };
 }
 
-function judgeBank(observed: Observed): ScenarioCheck[] {
+function judgeBank(observed: Observed): PropertyReport[] {
   const transactions = committed.of(observed);
   const balances = balance.of(observed);
   return [
     checkOf(
       {
-        name: 'transactions are serializable',
+        id: 'stm/serializability',
         guarantee: 'nobody changes what a transaction has read before it commits (etcd: concurrency.STM)',
       },
-      `${counted(transactions.length, 'transaction')}, ${bankFacts(observed).conflicts} conflicts`,
+      msg('stm/checked', '{transactions} transactions, {conflicts} conflicts', {
+        transactions: transactions.length,
+        conflicts: bankFacts(observed).conflicts,
+      }),
       checkTransactions(transactions.map(({ data }) => data)),
       (position) => transactions[position]?.ns ?? 0,
     ),
     checkOf(
       {
-        name: 'no money is made or lost',
+        id: 'stm/balance-conservation',
         guarantee: 'transfers keep the sum of all accounts, and none is overdrawn',
       },
-      counted(balances.length, 'balance'),
+      msg('check/balances', '{count} balances', { count: balances.length }),
       checkBalances(
         balances.map(({ data }) => data),
         accounts.length * startAmount,
@@ -122,10 +128,10 @@ function judgeBank(observed: Observed): ScenarioCheck[] {
   ];
 }
 
-export const recipeStm: Scenario = {
+export const recipeStm: EtcdScenario = {
   name: 'recipe-stm',
-  sentence: `Clients move money between five accounts in transactions of memory, ${troubleWords}; the sum stays what it was.`,
-  members: 3,
+  description: `Clients move money between five accounts in transactions of memory, ${troubleWords}; the sum stays what it was.`,
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 5,
   durationMs: 20_000,
   workload: bankWorkload(),
@@ -133,12 +139,12 @@ export const recipeStm: Scenario = {
   sometimes: [
     {
       goal: 'transactions conflicted and were done again',
-      when: (_, observed) => bankFacts(observed).conflicts > 0,
+      when: (observed) => bankFacts(observed).conflicts > 0,
     },
     {
       goal: 'a client did not learn whether its transaction was done',
-      when: (facts) => facts.unknownOperations > 0,
+      when: ({ services }) => services.etcd.facts.unknownOperations > 0,
     },
   ],
-  judge: judgeBank,
+  check: judgeBank,
 };

@@ -1,19 +1,25 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const replaced = 'a machine took the place of one that was lost';
 const refused = 'a machine was added too late: the cluster was not healthy any more';
 
-export const replacedMachines: Scenario = {
+export const replacedMachines: EtcdScenario = {
   name: 'replaced-machines',
-  sentence:
+  description:
     'One member after another is lost for good; a new machine with an empty disk is added at its address, and only then the lost one is removed.',
-  members: 3,
-  spares: 3,
-  sparesTakeOver: true,
+  machines: {
+    etcd: etcd({
+      members: 3,
+      spares: 3,
+      sparesTakeOver: true,
+      snapshotCount: 100,
+      catchUpEntries: 20,
+      messageBytesMax: 2000,
+    }),
+  },
   clients: 4,
   durationMs: 40_000,
-  member: { snapshotCount: 100, catchUpEntries: 20, messageBytesMax: 2000 },
   workload: registers(mixedRegisters),
   *nemesis(story) {
     yield* story.untilLeader();

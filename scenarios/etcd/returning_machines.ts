@@ -1,5 +1,4 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import type { Story } from '../../sim/faults/story.ts';
+import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
@@ -9,7 +8,7 @@ const returned = 'a removed machine was wiped, joined as a new member and caught
 const idKept = 'a removed member was not let in again under its old id';
 
 /** Takes a member out of the cluster; its machine stands there with its data. False if the cluster does not agree. */
-function* takeOut(story: Story, machine: number): Script<boolean> {
+function* takeOut(story: EtcdNemesis, machine: number): Script<boolean> {
   if (story.random.chance(1, 2)) story.crash(machine);
   yield* story.untilLeader(5000, story.isUp(machine) ? 0 : machine);
   const others = story.others(machine);
@@ -24,7 +23,7 @@ function* takeOut(story: Story, machine: number): Script<boolean> {
 }
 
 /** Asks until the cluster agrees: it does not as long as it has not been well for some time. */
-function* letIn(story: Story, machine: number): Script<boolean> {
+function* letIn(story: EtcdNemesis, machine: number): Script<boolean> {
   for (let tries = 0; tries < 10; tries++) {
     const answer = yield* story.admin('addMember', machine);
     if (answer === 'ok' || story.members.includes(machine)) return true;
@@ -34,22 +33,21 @@ function* letIn(story: Story, machine: number): Script<boolean> {
 }
 
 /** Somebody forgot to clean up: the machine starts as who it was. */
-function* startOnOldData(story: Story, machine: number): Script {
+function* startOnOldData(story: EtcdNemesis, machine: number): Script {
   if (!story.restart(machine)) return;
   if (yield* story.untilDown(machine, 4000)) story.reached(refused);
   story.crash(machine);
 }
 
-export const returningMachines: Scenario = {
+export const returningMachines: EtcdScenario = {
   name: 'returning-machines',
-  sentence:
+  description:
     'One machine after the other is removed from the cluster and added again as a new member. Some are first started on the data of the member that they were, which has to end, before they are wiped.',
-  members,
-  spares: members,
-  sparesTakeOver: true,
+  machines: {
+    etcd: etcd({ members, spares: members, sparesTakeOver: true, snapshotCount: 100, catchUpEntries: 20 }),
+  },
   clients: 4,
   durationMs: 45_000,
-  member: { snapshotCount: 100, catchUpEntries: 20 },
   workload: registers(mixedRegisters),
   *nemesis(story) {
     yield* story.untilLeader();

@@ -1,13 +1,13 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const everyMember = 'every member was restarted and the cluster still took writes';
 
-export const rollingRestart: Scenario = {
+export const rollingRestart: EtcdScenario = {
   name: 'rolling-restart',
-  sentence:
+  description:
     'Every member in turn is killed and started again while the clients go on, as in a careless upgrade.',
-  members: 5,
+  machines: { etcd: etcd({ members: 5 }) },
   clients: 5,
   durationMs: 30_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 30 }),
@@ -26,6 +26,9 @@ export const rollingRestart: Scenario = {
   },
   sometimes: [
     { goal: everyMember },
-    { goal: 'a crash lost writes that had not been synced', when: (facts) => facts.droppedSectors > 0 },
+    {
+      goal: 'a crash lost writes that had not been synced',
+      when: ({ services }) => services.etcd.facts.droppedSectors > 0,
+    },
   ],
 };

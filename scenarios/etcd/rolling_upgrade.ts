@@ -1,4 +1,4 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const mixedLed = 'members of the other version led members of the first';
@@ -7,11 +7,11 @@ const backAgain = 'every member ran the other version, and went back to the firs
 /** It differs from the first version only in what becomes of a txn that fails half-way, and no client here may ask for one. */
 const otherVersion = ['partial-txn'] as const;
 
-export const rollingUpgrade: Scenario = {
+export const rollingUpgrade: EtcdScenario = {
   name: 'rolling-upgrade',
-  sentence:
+  description:
     'Members are stopped gracefully one by one and started with another version of the program, and later back: as long as nobody asks for what the versions do differently, nobody can tell them apart.',
-  members: 3,
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 4,
   durationMs: 20_000,
   workload: registers({ ...mixedRegisters, anyCallsPer100: 0 }),
@@ -35,6 +35,9 @@ export const rollingUpgrade: Scenario = {
   sometimes: [
     { goal: mixedLed },
     { goal: backAgain },
-    { goal: 'a member ended as it was asked to', when: (facts) => facts.gracefulStops > 0 },
+    {
+      goal: 'a member ended as it was asked to',
+      when: ({ services }) => services.etcd.facts.gracefulStops > 0,
+    },
   ],
 };

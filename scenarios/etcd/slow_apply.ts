@@ -1,5 +1,6 @@
-import type { Scenario, Workload } from '../../sim/services/etcd/scenario.ts';
-import { usualDisk } from '../../sim/faults/story.ts';
+import type { Workload } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { usualDisk } from '../../sim/faults/nemesis.ts';
 import { etcdMixes, etcdTraffic } from '../workloads/etcd_traffic.ts';
 import { roles } from '../workloads/traffic.ts';
 
@@ -16,14 +17,13 @@ function quickRenewals(): Workload {
 
 const slowed = 'a leader with a slow disk stayed the leader';
 
-export const slowApply: Scenario = {
+export const slowApply: EtcdScenario = {
   name: 'slow-apply',
-  sentence:
+  description:
     'Members apply one entry at a time, so that a leader with a slow disk lags behind what it commits; clients write at all members, and renew leases that they were granted just now.',
-  members: 3,
+  machines: { etcd: etcd({ members: 3, messageBytesMax: 1 }) },
   clients: 6,
   durationMs: 15_000,
-  member: { messageBytesMax: 1 },
   workload: roles(
     [{ clients: 3, workload: quickRenewals() }],
     etcdTraffic({ mix: etcdMixes.EtcdPut, pauseMeanMs: 20 }),

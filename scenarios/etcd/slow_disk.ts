@@ -1,15 +1,15 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import { usualDisk } from '../../sim/faults/story.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { usualDisk } from '../../sim/faults/nemesis.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const went = 'a slow leader went on committing';
 const changed = 'the leader’s disk was so slow that another member was elected';
 
-export const slowDisk: Scenario = {
+export const slowDisk: EtcdScenario = {
   name: 'slow-disk',
-  sentence:
+  description:
     'The leader’s disk becomes slow, from ten milliseconds to over a second per fsync, or writes so few bytes a second that every sync takes its time; some leaders go on, some lose their office.',
-  members: 3,
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 4,
   durationMs: 30_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 30 }),

@@ -1,5 +1,4 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import type { Story } from '../../sim/faults/story.ts';
+import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { etcdMixes, etcdTraffic, etcdTrafficRange } from '../workloads/etcd_traffic.ts';
 import { roles } from '../workloads/traffic.ts';
@@ -11,7 +10,7 @@ const nonsense = 'a client asked for a watch from a negative revision';
 /** Until then the whole history can be watched. */
 const compactedFromMs = 6000;
 
-function* slowDown(story: Story): Script {
+function* slowDown(story: EtcdNemesis): Script {
   const reader = story.random.between(1, readers);
   const stops = story.random.chance(1, 2);
   story.slowClient(reader, stops || { takeEveryMs: story.random.between(5, 60) });
@@ -24,7 +23,7 @@ function* slowDown(story: Story): Script {
 }
 
 /** Its clients stay with it, while the others throw away the log that it lacks. */
-function* cutOffUntilSnapshot(story: Story): Script {
+function* cutOffUntilSnapshot(story: EtcdNemesis): Script {
   const leader = yield* story.untilLeader();
   const away = story.random.pick(story.others(leader));
   story.isolate(away);
@@ -33,16 +32,22 @@ function* cutOffUntilSnapshot(story: Story): Script {
   yield* story.untilCaughtUp(away, 2000);
 }
 
-export const slowReaders: Scenario = {
+export const slowReaders: EtcdScenario = {
   name: 'slow-readers',
-  sentence:
+  description:
     'Clients watch from the past and the future, read their streams slowly or not at all for a while, and stay with members that are cut off until only a snapshot brings them back; later the history is compacted, too.',
-  members: 3,
-  membersMin: 2,
+  machines: {
+    etcd: etcd({
+      members: 3,
+      membersMin: 2,
+      // Answers come in fragments, so that a stream which is not read stops in the midst of one.
+      snapshotCount: 30,
+      catchUpEntries: 3,
+      watchResponseBytesMax: 200,
+    }),
+  },
   clients: readers + 3,
   durationMs: 16_000,
-  // Answers come in fragments, so that a stream which is not read stops in the midst of one.
-  member: { snapshotCount: 30, catchUpEntries: 3, watchResponseBytesMax: 200 },
   workload: roles(
     [
       {
@@ -74,10 +79,10 @@ export const slowReaders: Scenario = {
   },
   sometimes: [
     { goal: notRead },
-    { goal: nonsense, when: (_facts, { notes }) => notes.some(({ topic }) => topic === 'nonsense') },
+    { goal: nonsense, when: ({ notes }) => notes.some(({ topic }) => topic === 'nonsense') },
     {
       goal: 'a snapshot replaced a member under its watchers',
-      when: (facts) => facts.snapshotsInstalled > 0,
+      when: ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
     },
   ],
 };

@@ -1,11 +1,11 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
-export const splitVote: Scenario = {
+export const splitVote: EtcdScenario = {
   name: 'split-vote',
-  sentence:
+  description:
     'On a slow network the leader crashes again and again; several members stand for election at once and split the votes.',
-  members: 5,
+  machines: { etcd: etcd({ members: 5 }) },
   clients: 3,
   durationMs: 40_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 200 }),
@@ -23,7 +23,13 @@ export const splitVote: Scenario = {
     }
   },
   sometimes: [
-    { goal: 'two members stood for election in the same term', when: (facts) => facts.contestedTerms > 0 },
-    { goal: 'a term passed without a leader', when: (facts) => facts.leaderlessTerms > 0 },
+    {
+      goal: 'two members stood for election in the same term',
+      when: ({ services }) => services.etcd.facts.contestedTerms > 0,
+    },
+    {
+      goal: 'a term passed without a leader',
+      when: ({ services }) => services.etcd.facts.leaderlessTerms > 0,
+    },
   ],
 };

@@ -1,15 +1,15 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const replaced = 'another member was elected while the old leader’s disk stood still';
 const steppedDown = 'the old leader learnt of it when its disk went on';
 const waited = 'a process waited with its start for a disk that stood still';
 
-export const stalledDisk: Scenario = {
+export const stalledDisk: EtcdScenario = {
   name: 'stalled-disk',
-  sentence:
+  description:
     'The disk under the leader stands still: neither an error nor an answer. The others elect a new leader; the old one learns of it when its disk goes on. Now and then it loses power meanwhile and waits for its disk to start.',
-  members: 5,
+  machines: { etcd: etcd({ members: 5 }) },
   clients: 4,
   durationMs: 30_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 30 }),

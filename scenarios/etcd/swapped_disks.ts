@@ -1,15 +1,14 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const refused = 'members found each other’s disks in their machines and refused to start';
 const cameBack = 'they came back with their own disks and caught up';
 
-export const swappedDisks: Scenario = {
+export const swappedDisks: EtcdScenario = {
   name: 'swapped-disks',
-  sentence:
+  description:
     'Two members are taken down for maintenance, and their disks are put back into the wrong machines. Each reads whose log it has and refuses to start, until somebody swaps them back.',
-  members: 5,
-  membersMin: 2,
+  machines: { etcd: etcd({ members: 5, membersMin: 2 }) },
   clients: 4,
   durationMs: 30_000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 30 }),

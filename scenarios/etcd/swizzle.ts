@@ -1,14 +1,14 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
 const noQuorum = 'nobody was left to lead, until the members came back one by one';
 const wentOn = 'the members that stayed elected a leader among themselves';
 
-export const swizzle: Scenario = {
+export const swizzle: EtcdScenario = {
   name: 'swizzle',
-  sentence:
+  description:
     'Members leave the network one by one and come back one by one, in another order (FoundationDB: swizzle-clogging).',
-  members: 5,
+  machines: { etcd: etcd({ members: 5 }) },
   clients: 5,
   durationMs: 25_000,
   workload: registers(mixedRegisters),

@@ -1,5 +1,4 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import type { Story } from '../../sim/faults/story.ts';
+import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { mixedRegisters, registers } from '../workloads/registers.ts';
 
@@ -7,7 +6,7 @@ const farLed = 'a member far away from all others led';
 const clogged = 'a clogged link let everything through at once';
 
 /** Every directed link has a distance and a quality of its own. */
-function spread(story: Story): void {
+function spread(story: EtcdNemesis): void {
   for (const from of story.members) {
     for (const to of story.others(from)) {
       story.link([from], [to], {
@@ -21,7 +20,7 @@ function spread(story: Story): void {
 }
 
 /** One member gets narrow links in both directions, with a short queue before them. */
-function* narrow(story: Story): Script {
+function* narrow(story: EtcdNemesis): Script {
   const [member = 1] = story.some(1);
   const settings = { bytesPerSecond: story.random.between(1500, 8000), queueBytes: 600, delayMinMs: 10 };
   story.link([member], story.others(member), settings);
@@ -30,7 +29,7 @@ function* narrow(story: Story): Script {
 }
 
 /** A member is so far away that its elections take long: should it lead, everything does. */
-function* far(story: Story): Script {
+function* far(story: EtcdNemesis): Script {
   const [member = 1] = story.some(1);
   story.link([member], story.others(member), { delayMinMs: 120, delayMeanMs: 20 });
   story.link(story.others(member), [member], { delayMinMs: 120, delayMeanMs: 20 });
@@ -38,7 +37,7 @@ function* far(story: Story): Script {
   if (story.leader() === member) story.reached(farLed);
 }
 
-function* clog(story: Story): Script {
+function* clog(story: EtcdNemesis): Script {
   const from = story.some(story.random.between(1, 2));
   story.clog(from, story.others(...from), story.random.between(100, 900));
   yield* story.sleep(1000);
@@ -47,11 +46,11 @@ function* clog(story: Story): Script {
 
 const troubles = [narrow, narrow, far, clog] as const;
 
-export const unevenLinks: Scenario = {
+export const unevenLinks: EtcdScenario = {
   name: 'uneven-links',
-  sentence:
+  description:
     'No two links are alike: each direction has its own delay and loss, some are narrow and drop what their queue has no room for, some clog.',
-  members: 5,
+  machines: { etcd: etcd({ members: 5 }) },
   clients: 4,
   durationMs: 20_000,
   workload: registers(mixedRegisters),
@@ -67,6 +66,9 @@ export const unevenLinks: Scenario = {
   sometimes: [
     { goal: farLed },
     { goal: clogged },
-    { goal: 'a queue before a narrow link was full', when: (facts) => facts.queueFullDrops > 0 },
+    {
+      goal: 'a queue before a narrow link was full',
+      when: ({ services }) => services.etcd.facts.queueFullDrops > 0,
+    },
   ],
 };

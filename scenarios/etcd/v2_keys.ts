@@ -1,18 +1,17 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { judgeV2, v2Traffic } from '../workloads/v2_traffic.ts';
 
 const members = 3;
 const caughtUp = 'a member came back by a snapshot while the v2 store was written to';
 const changed = 'another leader was elected under v2 writes';
 
-export const v2Keys: Scenario = {
+export const v2Keys: EtcdScenario = {
   name: 'v2-keys',
-  sentence:
+  description:
     'Programs beside the members write, compare and read a few nodes by the v2 API, some of them for a second only, while members lose power and leaders are cut off.',
-  members,
+  machines: { etcd: etcd({ members, snapshotCount: 30, catchUpEntries: 5 }) },
   clients: 3,
   durationMs: 20_000,
-  member: { snapshotCount: 30, catchUpEntries: 5 },
   workload: v2Traffic({ members, pauseMeanMs: 70, livingPer100: 10 }),
   *nemesis(story) {
     for (;;) {
@@ -33,6 +32,6 @@ export const v2Keys: Scenario = {
       }
     }
   },
-  judge: judgeV2,
+  check: judgeV2,
   sometimes: [{ goal: caughtUp }, { goal: changed }],
 };

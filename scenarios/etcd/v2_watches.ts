@@ -1,4 +1,4 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { v2WatchTopics } from '../../sim/services/etcd/v2.ts';
 import type { Observed } from '../../sim/run/scenario.ts';
 import type { Weights } from '../workloads/traffic.ts';
@@ -35,14 +35,13 @@ const watchers = [
   v2Watcher({ ...slow, absenceMs: 2500, key: '/', recursive: true, stream: true }),
 ] as const;
 
-export const v2Watches: Scenario = {
+export const v2Watches: EtcdScenario = {
   name: 'v2-watches',
-  sentence:
+  description:
     'Programs beside the members wait for changes by the v2 API, one at a time or in a stream, promptly or too slowly for the 1,000 events that are kept, while others write, members lose power and leaders are cut off.',
-  members,
+  machines: { etcd: etcd({ members, snapshotCount: 120, catchUpEntries: 10 }) },
   clients: 8,
   durationMs: 15_000,
-  member: { snapshotCount: 120, catchUpEntries: 10 },
   workload: (client) => {
     const watcher = watchers[(client.number >> 1) - 1] ?? writer;
     return (client.number % 2 === 0 ? watcher : writer)(client);
@@ -65,7 +64,7 @@ export const v2Watches: Scenario = {
   },
   // A request that nobody answers, and a slow reader that is away, twice.
   windDownMs: 30_000,
-  judge: (observed) => judgeV2Watches(observed),
+  check: (observed) => judgeV2Watches(observed),
   sometimes: [
     { goal: changed },
     { goal: 'a watcher was told that its index is cleared', when: noted(v2WatcherTopics.cleared) },
@@ -74,16 +73,16 @@ export const v2Watches: Scenario = {
     { goal: 'a watcher heard that a node expired', when: heardOfExpiry },
     {
       goal: 'all watchers could listen until they had heard everything',
-      when: (_facts, { woundDown }) => woundDown,
+      when: ({ woundDown }) => woundDown,
     },
   ],
 };
 
-function noted(topic: string): (facts: unknown, observed: Observed) => boolean {
-  return (_facts, { notes }) => notes.some((note) => note.topic === topic);
+function noted(topic: string): (observed: Observed) => boolean {
+  return ({ notes }) => notes.some((note) => note.topic === topic);
 }
 
-function heardOfExpiry(_facts: unknown, { notes }: Observed): boolean {
+function heardOfExpiry({ notes }: Observed): boolean {
   return notes.some(
     ({ topic, data }) =>
       topic === v2WatchTopics.heard &&

@@ -1,17 +1,15 @@
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { etcdMixes, etcdTraffic, etcdTrafficRange } from '../workloads/etcd_traffic.ts';
 import { roles } from '../workloads/traffic.ts';
 import { watchReaders } from '../workloads/watch_readers.ts';
 
-export const watchBehindSnapshots: Scenario = {
+export const watchBehindSnapshots: EtcdScenario = {
   name: 'watch-behind-snapshots',
-  sentence:
+  description:
     'Watchers sit at followers that are cut off until only a snapshot can bring them back, and at members that end while they install one.',
-  members: 3,
-  membersMin: 2,
+  machines: { etcd: etcd({ members: 3, membersMin: 2, snapshotCount: 30, catchUpEntries: 3 }) },
   clients: 6,
   durationMs: 25_000,
-  member: { snapshotCount: 30, catchUpEntries: 3 },
   workload: roles(
     [{ clients: 3, workload: watchReaders({ ...etcdTrafficRange, offsetMax: 60, watchMeanMs: 4000 }) }],
     etcdTraffic({ mix: etcdMixes.EtcdPut, pauseMeanMs: 15 }),
@@ -41,8 +39,11 @@ export const watchBehindSnapshots: Scenario = {
   sometimes: [
     {
       goal: 'a snapshot replaced a member under its watchers',
-      when: (facts) => facts.snapshotsInstalled > 0,
+      when: ({ services }) => services.etcd.facts.snapshotsInstalled > 0,
     },
-    { goal: 'a watch went on at another member', when: (facts) => facts.watchesResumed > 0 },
+    {
+      goal: 'a watch went on at another member',
+      when: ({ services }) => services.etcd.facts.watchesResumed > 0,
+    },
   ],
 };

@@ -2,8 +2,8 @@
 import { nodeId } from '../../core/base/ids.ts';
 import { bytes, endOfKeys, prefixRange } from '../../core/client/keys.ts';
 import { nsPerMs } from '../../core/limits.ts';
-import type { Scenario, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Story } from '../../sim/faults/story.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { LinkParameters } from '../../sim/world/network.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { disarmAlarms, noSpace } from '../workloads/space.ts';
@@ -32,10 +32,10 @@ function calmWriters(pauseMs: number): Workload {
 // --- empty cluster
 
 /** What the page's live mode begins with: whatever happens in it is an intervention of somebody who looks on. */
-export const emptyCluster: Scenario = {
+export const emptyCluster: EtcdScenario = {
   name: 'empty-cluster',
-  sentence: 'A cluster to which nothing happens but what is done to it by hand.',
-  members: 3,
+  description: 'A cluster to which nothing happens but what is done to it by hand.',
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 2,
   durationMs: 10_000,
   *workload() {},
@@ -50,17 +50,15 @@ function fromZero(
   name: string,
   sentence: string,
   [members, clients]: readonly [number, number],
-  tell: (story: Story, leader: number) => Script,
-): Scenario {
+  tell: (story: EtcdNemesis, leader: number) => Script,
+): EtcdScenario {
   return {
     name,
-    sentence,
-    members,
+    description: sentence,
+    machines: { etcd: etcd({ members, preVote: false, knobs: { clientTimeoutMs: 1500 } }) },
     clients,
     durationMs: 12_000,
     links: { ...visibleLinks, delayMinNs: 35 * nsPerMs },
-    member: { preVote: false },
-    knobs: { clientTimeoutMs: 1500 },
     *workload() {},
     *nemesis(story) {
       const leader = yield* story.untilLeader();
@@ -71,7 +69,7 @@ function fromZero(
   };
 }
 
-function* putX(story: Story, value: number, via: number, client = 1, waitMs = 600): Script {
+function* putX(story: EtcdNemesis, value: number, via: number, client = 1, waitMs = 600): Script {
   story.call(client, { kind: 'put', key: 'x', value: String(value), via });
   yield* story.sleep(waitMs);
 }
@@ -171,10 +169,10 @@ const lessonsFromZero = [
 
 // --- election
 
-const lessonElection: Scenario = {
+const lessonElection: EtcdScenario = {
   name: 'lesson-election',
-  sentence: 'Three members start and elect a leader; it crashes, they elect another, and it comes back.',
-  members: 3,
+  description: 'Three members start and elect a leader; it crashes, they elect another, and it comes back.',
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 1,
   durationMs: 8000,
   links: visibleLinks,
@@ -192,10 +190,10 @@ const lessonElection: Scenario = {
 
 // --- replication
 
-const lessonReplication: Scenario = {
+const lessonReplication: EtcdScenario = {
   name: 'lesson-replication',
-  sentence: 'A client writes a value now and then; a follower misses some entries and gets them later.',
-  members: 3,
+  description: 'A client writes a value now and then; a follower misses some entries and gets them later.',
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 1,
   durationMs: 7000,
   links: visibleLinks,
@@ -213,11 +211,11 @@ const lessonReplication: Scenario = {
 
 // --- split vote
 
-const lessonSplitVote: Scenario = {
+const lessonSplitVote: EtcdScenario = {
   name: 'lesson-split-vote',
-  sentence:
+  description:
     'Four members on a network as slow as their heartbeats are frequent: when the leader crashes, two of the other three stand at once.',
-  members: 4,
+  machines: { etcd: etcd({ members: 4 }) },
   clients: 1,
   durationMs: 12_000,
   links: { delayMinNs: 100 * nsPerMs, delayMeanNs: 0, reorderPer10k: 0 },
@@ -235,16 +233,15 @@ const lessonSplitVote: Scenario = {
 
 // --- pre vote
 
-function cutOffFollower(preVote: boolean): Scenario {
+function cutOffFollower(preVote: boolean): EtcdScenario {
   const what = preVote ? 'asks before it stands for election' : 'stands for election without asking';
   return {
     name: preVote ? 'lesson-prevote-on' : 'lesson-prevote-off',
-    sentence: `A follower is cut off, ${what}, and comes back.`,
-    members: 3,
+    description: `A follower is cut off, ${what}, and comes back.`,
+    machines: { etcd: etcd({ members: 3, preVote }) },
     clients: 2,
     durationMs: 11_000,
     links: visibleLinks,
-    member: { preVote },
     workload: calmWriters(300),
     *nemesis(story) {
       yield* story.untilLeader();
@@ -263,14 +260,13 @@ const lessonPreVoteOn = cutOffFollower(true);
 
 // --- snapshot
 
-const lessonSnapshot: Scenario = {
+const lessonSnapshot: EtcdScenario = {
   name: 'lesson-snapshot',
-  sentence: 'A follower is cut off until the leader has thrown away the entries that it needs next.',
-  members: 3,
+  description: 'A follower is cut off until the leader has thrown away the entries that it needs next.',
+  machines: { etcd: etcd({ members: 3, snapshotCount: 20, catchUpEntries: 5 }) },
   clients: 3,
   durationMs: 9000,
   links: visibleLinks,
-  member: { snapshotCount: 20, catchUpEntries: 5 },
   workload: calmWriters(80),
   *nemesis(story) {
     yield* story.untilLeader();
@@ -288,11 +284,10 @@ const lessonSnapshot: Scenario = {
 /** Changes are taken only when all voters have been connected for 5 s. */
 const connectedMs = 5500;
 
-const lessonMembership: Scenario = {
+const lessonMembership: EtcdScenario = {
   name: 'lesson-membership',
-  sentence: 'A fourth machine joins as a learner, catches up and is promoted; then the leader is removed.',
-  members: 3,
-  spares: 1,
+  description: 'A fourth machine joins as a learner, catches up and is promoted; then the leader is removed.',
+  machines: { etcd: etcd({ members: 3, spares: 1 }) },
   clients: 2,
   durationMs: 16_000,
   links: visibleLinks,
@@ -322,11 +317,11 @@ function* watchAll({ etcd }: WorkloadClient): Script {
   for (;;) yield* watch.next(1000);
 }
 
-const lessonWatchResume: Scenario = {
+const lessonWatchResume: EtcdScenario = {
   name: 'lesson-watch-resume',
-  sentence:
+  description:
     'One client writes, another one watches; a process ends, a machine loses its power, and the watch goes on.',
-  members: 3,
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 2,
   durationMs: 9000,
   links: visibleLinks,
@@ -376,11 +371,11 @@ function* wait(client: WorkloadClient): Script {
   yield* client.put('lock', 'held by c2');
 }
 
-const lessonLeaseExpiry: Scenario = {
+const lessonLeaseExpiry: EtcdScenario = {
   name: 'lesson-lease-expiry',
-  sentence:
+  description:
     'A client holds a key by a lease of two seconds and is cut off; the lease ends, and the key goes with it.',
-  members: 3,
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 2,
   durationMs: 12_000,
   links: visibleLinks,
@@ -420,10 +415,10 @@ function* watchJobs({ etcd }: WorkloadClient): Script {
   for (;;) yield* handle.next(1000);
 }
 
-const lessonV2Watch: Scenario = {
+const lessonV2Watch: EtcdScenario = {
   name: 'lesson-v2-watch',
-  sentence: 'A watcher is cut off while 1,200 changes are made, and asks for them when it is back.',
-  members: 3,
+  description: 'A watcher is cut off while 1,200 changes are made, and asks for them when it is back.',
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 2,
   durationMs: 12_000,
   links: visibleLinks,
@@ -468,15 +463,14 @@ function* makeRoom({ etcd }: WorkloadClient): Script {
   }
 }
 
-const lessonQuotaAlarm: Scenario = {
+const lessonQuotaAlarm: EtcdScenario = {
   name: 'lesson-quota-alarm',
-  sentence:
+  description:
     'A client fills the database up to its quota, is refused, makes room, disarms the alarm, and writes on.',
-  members,
+  machines: { etcd: etcd({ members, quotaBytes: 160 * 1024 }) },
   clients: 1,
   durationMs: 11_500,
   links: visibleLinks,
-  member: { quotaBytes: 160 * 1024 },
   workload: fillAndEmpty,
   *nemesis(story) {
     yield* story.untilLeader();
@@ -487,7 +481,7 @@ const lessonQuotaAlarm: Scenario = {
 // --- lessons
 
 /** Small stories for lessons, each about one thing. Not of the catalogue: they look for nothing. */
-export const lessonScenarios: readonly Scenario[] = [
+export const lessonScenarios: readonly EtcdScenario[] = [
   ...lessonsFromZero,
   lessonElection,
   lessonReplication,

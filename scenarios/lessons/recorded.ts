@@ -6,7 +6,8 @@
  * To add one, copy `interventions` and `options.knobs` from the output of `detcd run --json`.
  */
 import { nsPerMs } from '../../core/limits.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import type { CompleteScenario } from '../../sim/run/scenario.ts';
+import { etcd, isEtcdService } from '../../sim/services/etcd/service.ts';
 import type { Intervention } from '../../sim/faults/intervention.ts';
 import type { Knobs } from '../../sim/trace/run_info.ts';
 
@@ -19,17 +20,21 @@ interface Recording {
 }
 
 /** Builds a scenario for each recording. Throws if a recording's source is not in `sources`. */
-export function recordedScenarios(sources: readonly Scenario[]): Scenario[] {
+export function recordedScenarios(sources: readonly CompleteScenario[]): CompleteScenario[] {
   return recordings.map(({ name, source, knobs = {}, faults }) => {
     const original = sources.find((scenario) => scenario.name === source);
     if (original === undefined) throw new Error(`${name}: unknown source scenario ${source}`);
+    const machines = Object.entries(original.machines).map(([group, service]) => {
+      const fixed = isEtcdService(service)
+        ? etcd({ ...service.options, knobs, triggeredFaults: false })
+        : service;
+      return [group, { ...fixed, membersMin: service.members }] as const;
+    });
     return {
       ...original,
       name,
       seedPrefix: source,
-      membersMin: original.members,
-      knobs,
-      strikes: false,
+      machines: Object.fromEntries(machines),
       *nemesis(story) {
         let nowNs = 0;
         for (const { atNs, ...fault } of faults) {

@@ -8,11 +8,11 @@
  * With gossip each machine is a member. With leases each machine is a client of three members: it keeps a key by its lease, and watches all keys.
  */
 import { bytes, prefixRange, text } from '../../core/client/keys.ts';
-import type { Scenario, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import { runScenario } from '../../sim/services/etcd/run.ts';
-import type { Story } from '../../sim/faults/story.ts';
-import { system } from '../../sim/runtimes/callback/api.ts';
-import { ownSystem } from '../../sim/runtimes/callback/run.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import type { Nemesis } from '../../sim/faults/nemesis.ts';
+import { modelScenario, nodes } from './model_scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { Gossiper } from './swim.ts';
 import { type Seen, witness } from './swim_stories.ts';
@@ -56,7 +56,7 @@ const lateMsMax = 5000;
 const durationMs = lengthsMs.reduce((sum, lengthMs) => sum + calmMs + lateMsMax + lengthMs, 0);
 
 function* troubles(
-  story: Story,
+  story: Nemesis,
   outages: Outage[],
   machines: number,
   cutOff: (machine: number) => void,
@@ -78,15 +78,14 @@ function* troubles(
 function byGossip(machines: number, seed: string): Observation {
   const outages: Outage[] = [];
   const burials: Burial[] = [];
-  const scenario = system({
+  const scenario = modelScenario({
     name: 'detection-by-gossip',
-    members: machines,
     clients: 1,
     durationMs,
-    program: (machine) => new Gossiper(machine),
+    machines: nodes((machine) => new Gossiper(machine), { count: machines }),
     workload: witness,
     nemesis: (story) => troubles(story, outages, machines, (machine) => story.isolate(machine)),
-    judge({ notes }) {
+    check({ notes }) {
       const before = new Map<number, readonly number[]>();
       for (const { ns, data } of notes) {
         const { member: by, view } = data as Seen;
@@ -98,7 +97,7 @@ function byGossip(machines: number, seed: string): Observation {
       return [];
     },
   });
-  ownSystem.run({ scenario, seed });
+  runScenario({ scenario, seed });
   return { outages, burials };
 }
 
@@ -136,15 +135,15 @@ function byLease(ttlSeconds: number): (machines: number, seed: string) => Observ
   return (machines, seed) => {
     const outages: Outage[] = [];
     const burials: Burial[] = [];
-    const scenario: Scenario = {
+    const scenario: EtcdScenario = {
       name: 'detection-by-lease',
-      sentence: 'Each machine keeps a key by its lease, and watches those of the others.',
-      members: 3,
+      description: 'Each machine keeps a key by its lease, and watches those of the others.',
+      machines: { etcd: etcd() },
       clients: machines,
       durationMs,
       workload: (client) => leaseHolder(client, ttlSeconds),
       nemesis: (story) => troubles(story, outages, machines, (machine) => story.cutOffClient(machine)),
-      judge({ notes }) {
+      check({ notes }) {
         burials.push(
           ...notes.map(({ client, ns, data }) => ({ by: client, about: data as number, atMs: ns / 1e6 })),
         );

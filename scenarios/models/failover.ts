@@ -9,12 +9,13 @@
  */
 import { bytes, text } from '../../core/client/keys.ts';
 import { nsPerMs } from '../../core/limits.ts';
-import { runScenario } from '../../sim/services/etcd/run.ts';
-import type { Scenario, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Story } from '../../sim/faults/story.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import type { Nemesis } from '../../sim/faults/nemesis.ts';
+import type { Client } from '../../sim/run/clients.ts';
+import { type ModelScenario, nodes } from './model_scenario.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Observed } from '../../sim/run/scenario.ts';
-import type { Client, SystemScenario } from '../../sim/runtimes/callback/api.ts';
-import { ownSystem } from '../../sim/runtimes/callback/run.ts';
 import type { Script } from '../../sim/world/script.ts';
 import type { Comparison } from './detection.ts';
 import { Store as RangeStore } from './multiraft.ts';
@@ -24,6 +25,7 @@ import { redis } from './redis_sentinel.ts';
 import { findPrimary, quick } from './redis_stories.ts';
 import { Connection } from './zookeeper_stories.ts';
 import { Server } from './zookeeper.ts';
+import type { Machine, Program } from '../../sim/runtimes/callback/callback.ts';
 
 /** What each system's clients can do, whatever it calls it. */
 interface Store {
@@ -40,7 +42,7 @@ interface AnyClient {
   note(topic: string, data: unknown): void;
 }
 
-function* trouble(story: Story): Script {
+function* trouble(story: Nemesis): Script {
   yield* story.untilLeader();
   yield* story.sleepBetween(5000, 8000);
   const leader = story.leader();
@@ -54,14 +56,15 @@ function* trouble(story: Story): Script {
   if (next !== 0) yield* story.bounce(next, 3000);
 }
 
+const members = 5;
+
 const common = {
-  members: 5,
   clients: 4,
   durationMs: 40_000,
   windDownMs: 120_000,
   links: { reorderPer10k: 0 },
   nemesis: trouble,
-  sentence: 'Whoever leads is cut off with half of the clients, and later another loses power.',
+  description: 'Whoever leads is cut off with half of the clients, and later another loses power.',
   sometimes: [],
 } as const;
 /** Until every system has found its leader, and its members have caught up. */
@@ -123,28 +126,29 @@ function longestWaitMs({ notes }: Observed): number {
 
 type Run = (seed: string) => Tally;
 
-function through(program: SystemScenario['program'], storeOf: (client: Client) => Store): Run {
+function through(program: (machine: Machine) => Program, storeOf: (client: Client) => Store): Run {
   return (seed) => {
     const tally = new Tally();
-    const scenario: SystemScenario = {
+    const scenario: ModelScenario = {
       ...common,
       name: 'failover',
-      program,
+      machines: nodes(program, { count: members }),
       workload: (client) => tally.use(client, storeOf(client)),
-      judge: (observed) => tally.judge(observed),
+      check: (observed) => tally.judge(observed),
     };
-    ownSystem.run({ scenario, seed });
+    runScenario({ scenario, seed });
     return tally;
   };
 }
 
-const etcd: Run = (seed) => {
+const throughEtcd: Run = (seed) => {
   const tally = new Tally();
-  const scenario: Scenario = {
+  const scenario: EtcdScenario = {
     ...common,
     name: 'failover',
+    machines: { etcd: etcd({ members }) },
     workload: (client) => tally.use(client, etcdStore(client)),
-    judge: (observed) => tally.judge(observed),
+    check: (observed) => tally.judge(observed),
   };
   runScenario({ scenario, seed });
   return tally;
@@ -215,7 +219,7 @@ function zookeeperStore(isSynced: boolean): (client: Client) => Store {
 }
 
 const systems: readonly (readonly [name: string, run: Run])[] = [
-  ['etcd', etcd],
+  ['etcd', throughEtcd],
   ['a range of many groups', through((machine) => new RangeStore(machine), multiraftStore)],
   ['ZooKeeper', through((machine) => new Server(machine), zookeeperStore(false))],
   ['ZooKeeper, sync + read', through((machine) => new Server(machine), zookeeperStore(true))],
@@ -251,15 +255,15 @@ export const failover: Comparison = {
 
 // --- one write of it, for lessons
 
-const small = { ...common, members: 3, clients: 2, windDownMs: 0 } as const;
+const small = { ...common, machines: { etcd: etcd() }, clients: 2, windDownMs: 0 } as const;
 /** Every system has its leader by then. */
 const readyMs = 4000;
 
 const oneCut = {
   ...small,
-  sentence: 'Whoever leads is cut off with a client that writes; later another client looks for that.',
+  description: 'Whoever leads is cut off with a client that writes; later another client looks for that.',
   durationMs: 27_000,
-  *nemesis(story: Story): Script {
+  *nemesis(story: Nemesis): Script {
     yield* story.sleep(readyMs + 1000);
     const leader = story.leader();
     story.partition(
@@ -280,12 +284,12 @@ function* writesOrLooks(client: AnyClient, store: Store): Script {
   client.note('stored', yield* store.write('x'));
 }
 
-const staleRead: SystemScenario = {
+const staleRead: ModelScenario = {
   ...small,
   name: 'lesson-stale-zookeeper',
-  sentence: 'A server of ZooKeeper hears late of a write, and its client reads meanwhile.',
+  description: 'A server of ZooKeeper hears late of a write, and its client reads meanwhile.',
   durationMs: 9000,
-  program: (machine) => new Server(machine),
+  machines: nodes((machine) => new Server(machine)),
   *nemesis(story) {
     yield* story.sleep(readyMs + 990);
     story.hold([story.leader()], [1]);
@@ -308,10 +312,10 @@ const staleRead: SystemScenario = {
 
 // --- what etcd does when it meets the faults of the other systems' lessons
 
-const heldRead: Scenario = {
+const heldRead: EtcdScenario = {
   ...small,
   name: 'lesson-stale-etcd',
-  sentence: 'A follower of etcd hears late of a write, and its client reads meanwhile.',
+  description: 'A follower of etcd hears late of a write, and its client reads meanwhile.',
   durationMs: staleRead.durationMs,
   *workload() {},
   *nemesis(story) {
@@ -327,10 +331,11 @@ const heldRead: Scenario = {
   },
 };
 
-const lostClient: Scenario = {
+const lostClient: EtcdScenario = {
   ...small,
   name: 'lesson-transfer-etcd',
-  sentence: 'A client of etcd sends a transfer and is never heard of again; another one reads both accounts.',
+  description:
+    'A client of etcd sends a transfer and is never heard of again; another one reads both accounts.',
   durationMs: 12_000,
   links: { delayMinNs: 8 * nsPerMs, reorderPer10k: 0 },
   *nemesis(story) {
@@ -358,11 +363,11 @@ const lostClient: Scenario = {
   },
 };
 
-const deadMember: Scenario = {
+const deadMember: EtcdScenario = {
   ...small,
   name: 'lesson-death-etcd',
-  sentence: 'A member of etcd crashes and stays away.',
-  members: 5,
+  description: 'A member of etcd crashes and stays away.',
+  machines: { etcd: etcd({ members }) },
   clients: 1,
   durationMs: 15_000,
   *workload() {},
@@ -373,7 +378,7 @@ const deadMember: Scenario = {
   },
 };
 
-export const comparingLessons: readonly (Scenario | SystemScenario)[] = [
+export const comparingLessons: readonly (EtcdScenario | ModelScenario)[] = [
   {
     ...oneCut,
     name: 'lesson-cut-etcd',
@@ -382,7 +387,7 @@ export const comparingLessons: readonly (Scenario | SystemScenario)[] = [
   {
     ...oneCut,
     name: 'lesson-cut-redis',
-    program: redis(quick),
+    machines: nodes(redis(quick)),
     workload: (client: Client) => writesOrLooks(client, redisStore(client)),
   },
   staleRead,

@@ -30,7 +30,8 @@ import { type Message, MessageType, messageTypeName } from '../../core/raft/mess
 import { RawNode } from '../../core/raft/node.ts';
 import type { Ready } from '../../core/raft/ready.ts';
 import { confChangeOf } from '../../core/raft/wire.ts';
-import { type Machine, type Program, refused } from '../../sim/runtimes/callback/api.ts';
+import type { Machine, Program } from '../../sim/runtimes/callback/callback.ts';
+import { refused } from '../../sim/run/clients.ts';
 import {
   applyCommand,
   type Command,

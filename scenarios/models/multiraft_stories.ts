@@ -6,20 +6,17 @@ import { compareStrings } from '../../core/base/bytes.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { messageTypeName } from '../../core/raft/message.ts';
 import type { Step, Transaction as Recorded } from '../../sim/checkers/history/operation.ts';
-import { milliseconds, plural } from '../../sim/checkers/linearizability/report.ts';
+import { virtualTime, plural } from '../../sim/checkers/linearizability/report.ts';
 import { isBroken, judgeTransactions } from '../../sim/checkers/transactions/levels.ts';
-import {
-  anyFaults,
-  type Client,
-  type Look,
-  type Observed,
-  type ScenarioCheck,
-  type Script,
-  type Story,
-  system,
-  type SystemScenario,
-} from '../../sim/runtimes/callback/api.ts';
-import { ownSystem } from '../../sim/runtimes/callback/run.ts';
+import { modelScenario, nodes, serialFaults, type ModelScenario } from './model_scenario.ts';
+import type { Client } from '../../sim/run/clients.ts';
+import type { NodeState } from '../../sim/runtimes/callback/callback.ts';
+import type { Observed } from '../../sim/run/scenario.ts';
+import type { PropertyReport } from '../../sim/trace/violation.ts';
+import type { Script } from '../../sim/world/script.ts';
+import type { Nemesis } from '../../sim/faults/nemesis.ts';
+import { verbatim, msg, type StructuredMessage } from '../../sim/base/message.ts';
+import { runScenario } from '../../sim/run/run.ts';
 import type { Comparison } from './detection.ts';
 import { type Batch, type Order, type Replica, type Report, Store } from './multiraft.ts';
 import { type Isolation, Router, Transaction } from './percolator.ts';
@@ -69,46 +66,67 @@ function moveOf(
 
 // --- what all stories hold
 
-const ledBy = (machines: readonly Look[]): Replica[] =>
+const ledBy = (machines: readonly NodeState[]): Replica[] =>
   machines.flatMap(({ program }) => (program instanceof Store ? program.led() : []));
 
-function twoLeaders(machines: readonly Look[]): string | null {
+function twoLeaders(machines: readonly NodeState[]): StructuredMessage | null {
   const led = ledBy(machines);
   const second = led.find((one) =>
     led.some((other) => other !== one && other.start === one.start && other.node.term === one.node.term),
   );
   return second === undefined
     ? null
-    : `two stores lead the range from "${second.start}" in term ${second.node.term}`;
+    : msg('multiraft/two-leaders', 'two stores lead the range from "{start}" in term {term}', {
+        start: second.start,
+        term: second.node.term,
+      });
 }
 
 /** Each range begins where the one before it ends, and all its voters hold the same. */
-function oddRange(machines: readonly Look[]): string | null {
+function oddRange(machines: readonly NodeState[]): StructuredMessage | null {
   let next: string | null = '';
   for (const { start, log, node } of ledBy(machines).sort((a, b) => compareStrings(a.start, b.start))) {
-    if (start !== next) return `a range begins at "${start}", and the one before it ends at "${next}"`;
+    if (start !== next)
+      return msg(
+        'multiraft/range-gap',
+        'a range begins at "{start}", and the one before it ends at "{end}"',
+        { start, end: next },
+      );
     next = log.range?.end ?? null;
     for (const voter of log.confState.voters) {
       const theirs = (machines[voter - 1]?.program as Store | null)?.replicas.get(start)?.log.range;
       if (JSON.stringify(theirs) !== JSON.stringify(log.range))
-        return `n${voter} and n${node.id} differ in the range from "${start}"`;
+        return msg('multiraft/replicas-differ', 'n{voter} and n{leader} differ in the range from "{start}"', {
+          voter,
+          leader: node.id,
+          start,
+        });
     }
   }
-  return next === null ? null : `nobody leads the range from "${next}"`;
+  return next === null
+    ? null
+    : msg('multiraft/no-leader', 'nobody leads the range from "{start}"', { start: next });
 }
 
-function allEnd({ woundDown, healedNs, clients }: Observed): ScenarioCheck {
+function allEnd({ woundDown, healedNs, clients }: Observed): PropertyReport {
   return {
-    name: 'transactions end',
+    id: 'multiraft/transactions-finish',
     guarantee:
       'When the faults have ended every transaction commits or is rolled back, whatever locks were left behind.',
-    detail: plural(clients - 1, 'client'),
-    violations: woundDown ? [] : [{ sentence: 'a transaction never came to its end', atNs: healedNs }],
+    detail: msg('check/clients', '{count} clients', { count: clients - 1 }),
+    violations: woundDown
+      ? []
+      : [
+          {
+            ...msg('multiraft/unfinished-transaction', 'a transaction never came to its end'),
+            atNs: healedNs,
+          },
+        ],
   };
 }
 
 /** Coordinators die, or stand still for longer than others wait for their locks. */
-function* failingCoordinators(story: Story): Script {
+function* failingCoordinators(story: Nemesis): Script {
   while (story.clientCount > 1) {
     yield* story.sleepBetween(100, 600);
     const client = story.endpointOfClient(story.random.between(2, story.clientCount));
@@ -123,24 +141,25 @@ function* failingCoordinators(story: Story): Script {
 
 const noted =
   (wanted: string) =>
-  (_: unknown, { notes }: Observed) =>
+  ({ notes }: Observed) =>
     notes.some(({ topic }) => topic === wanted);
 
 /** `transact` is done again and again, each time with a new transaction. */
 function ofTransactions(
-  story: Pick<SystemScenario, 'name' | 'sentence' | 'nemesis'>,
+  story: Pick<ModelScenario, 'name' | 'description' | 'nemesis'>,
   transact: (client: Client, router: Router) => Script,
-  judge: (observed: Observed) => readonly ScenarioCheck[],
-): SystemScenario {
-  return system({
+  judge: (observed: Observed) => readonly PropertyReport[],
+): ModelScenario {
+  return modelScenario({
     ...story,
-    members: 5,
     clients: 5,
     durationMs: 12_000,
     windDownMs: 30_000,
-    program: (machine) => new Store(machine),
-    describe: ({ parts }: Batch) =>
-      parts.map(([start, { type }]) => `${messageTypeName(type)} of "${start}"`).join(', '),
+    machines: nodes((machine) => new Store(machine), {
+      count: 5,
+      describe: ({ parts }: Batch) =>
+        parts.map(([start, { type }]) => `${messageTypeName(type)} of "${start}"`).join(', '),
+    }),
     *workload(client) {
       if (client.number === 1) return yield* placeRanges(client, 2, true);
       for (
@@ -150,9 +169,9 @@ function ofTransactions(
       )
         yield* transact(client, router);
     },
-    invariant: twoLeaders,
-    atEnd: oddRange,
-    judge: (observed) => [...judge(observed), allEnd(observed)],
+    always: { 'one-leader-per-term': ({ services }) => twoLeaders(services.nodes) },
+    agreement: oddRange,
+    check: (observed) => [...judge(observed), allEnd(observed)],
     sometimes: [
       { goal: 'a replica moved to another store', when: noted('moved') },
       { goal: 'somebody gave up on a lock', when: noted('gave-up-on') },
@@ -184,19 +203,30 @@ function* bank(client: Client, router: Router): Script {
   yield* transaction.commit('snapshot');
 }
 
-function judgeBank({ notes }: Observed): readonly ScenarioCheck[] {
+function judgeBank({ notes }: Observed): readonly PropertyReport[] {
   const total = keys.length * firstBalance;
   const audits = notes.filter(({ topic }) => topic === 'total');
   const violations = audits
     .filter(({ data }) => data !== total)
     .slice(0, 1)
     .map(({ client, data, ns }) => ({
-      sentence: `c${client} found ${String(data)} in all accounts, not ${total}`,
+      ...msg('multiraft/wrong-total', '{client} found {found} in all accounts, not {total}', {
+        client: `c${client}`,
+        found: String(data),
+        total,
+      }),
       atNs: ns,
     }));
   const guarantee =
     'Whoever reads all accounts in one transaction finds all the money: no transfer is seen in part.';
-  return [{ name: "the bank's total", guarantee, detail: plural(audits.length, 'audit'), violations }];
+  return [
+    {
+      id: 'multiraft/balance-conservation',
+      guarantee,
+      detail: msg('check/audits', '{count} audits', { count: audits.length }),
+      violations,
+    },
+  ];
 }
 
 // --- lists
@@ -242,36 +272,45 @@ function transactionsIn({ notes }: Observed): Recorded[] {
 
 /** What breaks only a stronger level than the promised one is told, and passes. */
 function judgeLists(level: string) {
-  return (observed: Observed): readonly ScenarioCheck[] => {
+  return (observed: Observed): readonly PropertyReport[] => {
     const all = transactionsIn(observed);
-    const told = judgeTransactions(all, milliseconds).anomalies.map(
-      ({ name, sentence, breaks, transactions }) => ({
-        sentence: `${name}: ${sentence}`,
+    const told = judgeTransactions(all, virtualTime).anomalies.map(
+      ({ name, messageId, fields, message, breaks, transactions }) => ({
+        description: { messageId, fields, message, details: [verbatim(name)] },
         atNs: Math.max(...transactions.map((at) => all[at]?.callNs ?? 0)),
+        name,
         isForbidden: isBroken(level, breaks),
       }),
     );
     const check = {
-      name: 'serializability',
+      id: 'multiraft/serializability',
       guarantee: `Transactions seem to happen one after the other, as far as their level says: ${level} (Adya 1999).`,
-      detail: plural(all.length, 'transaction'),
-      violations: told.filter(({ isForbidden }) => isForbidden),
+      detail: msg('check/transactions', '{count} transactions', { count: all.length }),
+      violations: told
+        .filter(({ isForbidden }) => isForbidden)
+        .map(({ description, atNs }) => ({ ...description, atNs })),
     };
     return [
-      check.violations.length > 0 || told.length === 0
+      check.violations.length > 0 || told[0] === undefined
         ? check
-        : { ...check, notPromised: told[0]?.sentence ?? '' },
+        : {
+            ...check,
+            notPromised: msg('multiraft/allowed-anomaly', '{name}: {anomaly}', {
+              name: told[0].name,
+              anomaly: told[0].description,
+            }),
+          },
     ];
   };
 }
 
-export const multiraftStories: readonly SystemScenario[] = [
+export const multiraftStories: readonly ModelScenario[] = [
   ofTransactions(
     {
       name: 'multiraft-bank',
-      sentence:
+      description:
         'Many raft groups: money moves between ranges that split and move, under faults of all kinds. None is lost.',
-      nemesis: anyFaults,
+      nemesis: serialFaults,
     },
     bank,
     judgeBank,
@@ -279,7 +318,7 @@ export const multiraftStories: readonly SystemScenario[] = [
   ofTransactions(
     {
       name: 'multiraft-coordinators',
-      sentence:
+      description:
         'Many raft groups: clients die or stand still in the middle of a commit, and others clear their locks away.',
       nemesis: failingCoordinators,
     },
@@ -289,9 +328,9 @@ export const multiraftStories: readonly SystemScenario[] = [
   ofTransactions(
     {
       name: 'multiraft-serializable',
-      sentence:
+      description:
         'Many raft groups: transactions that lock what they read are strictly serializable, under faults of all kinds.',
-      nemesis: anyFaults,
+      nemesis: serialFaults,
     },
     lists('serializable'),
     judgeLists('strict serializable'),
@@ -299,7 +338,7 @@ export const multiraftStories: readonly SystemScenario[] = [
   ofTransactions(
     {
       name: 'multiraft-write-skew',
-      sentence:
+      description:
         'Many raft groups: transactions that lock only what they write can each miss what the other wrote.',
       nemesis: failingCoordinators,
     },
@@ -334,22 +373,21 @@ function writesPerSecond(seed: string, stores: number, keysMax: number, inTransa
       if (transaction === null || (yield* transaction.commit('snapshot'))) client.note('wrote', null);
     }
   }
-  const scenario = system({
+  const scenario = modelScenario({
     name: 'capacity',
-    members: stores,
     clients: 41,
     durationMs: placedMs + measuredMs,
-    program: (machine) => new Store(machine, entryMs),
+    machines: nodes((machine) => new Store(machine, entryMs), { count: stores }),
     workload: (client) => (client.number === 1 ? placeRanges(client, keysMax, false) : write(client)),
     *nemesis() {},
-    judge({ notes, healedNs }) {
+    check({ notes, healedNs }) {
       count = notes.filter(
         ({ topic, ns }) => topic === 'wrote' && ns > placedMs * nsPerMs && ns <= healedNs,
       ).length;
       return [];
     },
   });
-  ownSystem.run({ scenario, seed });
+  runScenario({ scenario, seed });
   return (count * keysPerClient * 1000) / measuredMs;
 }
 

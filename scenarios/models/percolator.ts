@@ -13,7 +13,8 @@
  * nobody can commit what another has rolled back. Every command may be done twice, so a client asks until it is answered.
  */
 import { compareStrings } from '../../core/base/bytes.ts';
-import type { Client, Script } from '../../sim/runtimes/callback/api.ts';
+import type { Client } from '../../sim/run/clients.ts';
+import type { Script } from '../../sim/world/script.ts';
 
 // --- in a range
 

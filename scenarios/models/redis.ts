@@ -17,7 +17,9 @@
  * acknowledged write outlives a failover is not promised, with no setting (redis.io: replication, sentinel, persistence, WAIT).
  * Left out: connections (links here keep their order, and who notices a gap asks for the rest), rewriting a long file, replicas of replicas.
  */
-import { type Data, type Files, type Machine, refused } from '../../sim/runtimes/callback/api.ts';
+import type { Files } from '../../sim/runtimes/callback/files.ts';
+import type { Machine } from '../../sim/runtimes/callback/callback.ts';
+import { refused } from '../../sim/run/clients.ts';
 
 export interface RedisSettings {
   /** When the append-only file is synced. `no`: whenever the operating system does it, here every 30 s. */
@@ -167,7 +169,7 @@ export class Server {
 
   // --- clients
 
-  ask(command: Command, answer: (response: Data) => void, client: number): void {
+  ask(command: Command, answer: (response: unknown) => void, client: number): void {
     const [name] = command;
     if (name === 'set') this.set(command, answer, client);
     else if (name === 'get') answer(this.values.get(command[1]) ?? null);
@@ -175,7 +177,7 @@ export class Server {
     else if (name === 'wait') this.wait(command[1], command[2], answer, client);
   }
 
-  private set(command: Command, answer: (response: Data) => void, client: number): void {
+  private set(command: Command, answer: (response: unknown) => void, client: number): void {
     if (this.primary !== 0 || !this.diskWorks || this.lacksReplicas()) {
       answer(refused);
       return;
@@ -195,7 +197,12 @@ export class Server {
   }
 
   /** Answers how many replicas have the client's last write, once they are enough or the time is up. It undoes nothing. */
-  private wait(replicas: number, timeoutMs: number, answer: (response: Data) => void, client: number): void {
+  private wait(
+    replicas: number,
+    timeoutMs: number,
+    answer: (response: unknown) => void,
+    client: number,
+  ): void {
     const offset = this.lastWrites.get(client);
     if (offset === undefined) {
       // The connection on which it wrote has ended.

@@ -10,7 +10,7 @@
  * So there is one new primary per epoch. But nobody can tell the old one if it is cut off: it goes on taking the writes of all who still reach it,
  * until it hears of the new one and drops them. (redis.io: high availability with Sentinel.)
  */
-import type { Machine, Program } from '../../sim/runtimes/callback/api.ts';
+import type { Machine, Program } from '../../sim/runtimes/callback/callback.ts';
 import { type Command, every, loaded, type RedisSettings, saved, Server } from './redis.ts';
 
 /** Those of redis.conf and sentinel.conf. */

@@ -6,18 +6,20 @@
  * another. They differ in one setting, so their numbers can be compared.
  */
 import {
-  anyFaults,
-  type Client,
-  impossible,
-  type Look,
-  type Observed,
-  type ScenarioCheck,
-  type Script,
-  type Story,
-  system,
-  type SystemModel,
-  type SystemScenario,
-} from '../../sim/runtimes/callback/api.ts';
+  modelScenario,
+  nodes,
+  serialFaults,
+  type ModelDefinition,
+  type ModelScenario,
+} from './model_scenario.ts';
+import type { Client } from '../../sim/run/clients.ts';
+import { impossible } from '../../sim/checkers/linearizability/model.ts';
+import type { NodeState } from '../../sim/runtimes/callback/callback.ts';
+import type { Observed, HistoryModel } from '../../sim/run/scenario.ts';
+import type { PropertyReport } from '../../sim/trace/violation.ts';
+import type { Script } from '../../sim/world/script.ts';
+import type { Nemesis } from '../../sim/faults/nemesis.ts';
+import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 import type { Command, RedisSettings } from './redis.ts';
 import { redis, type RedisProgram } from './redis_sentinel.ts';
 
@@ -85,7 +87,7 @@ function* share(client: Client, primary: number, i: number): Script {
 }
 
 /** Keys of one server that everybody asks. */
-const registers: SystemModel = {
+const registers: HistoryModel = {
   initial: null,
   part: ([, key]: Command) => String(key),
   writes: ([name]: Command) => name === 'set',
@@ -137,27 +139,37 @@ function namesOf(writes: readonly Write[]): string {
 
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
 
-function told(lost: readonly Write[], of: number): string {
+function told(lost: readonly Write[], of: number): StructuredMessage {
   const times = lost.map(({ ms }) => ms);
-  const when = `acknowledged from ${seconds(Math.min(...times))} to ${seconds(Math.max(...times))}`;
-  return `${lost.length} of ${of} acknowledged writes are gone: ${namesOf(lost)}, ${when}`;
+  const when = msg('redis/acknowledged-between', 'acknowledged from {from} to {to}', {
+    from: seconds(Math.min(...times)),
+    to: seconds(Math.max(...times)),
+  });
+  return msg('redis/writes-lost', '{lost} of {total} acknowledged writes are gone: {writes}, {when}', {
+    lost: lost.length,
+    total: of,
+    writes: namesOf(lost),
+    when,
+  });
 }
 
 /** `broken`: those among the lost that Redis does promise to keep. */
 function judgeWrites(
   guarantee: string,
   broken: (lost: readonly Write[]) => readonly Write[],
-): NonNullable<SystemScenario['judge']> {
-  return (observed): readonly ScenarioCheck[] => {
+): NonNullable<ModelScenario['check']> {
+  return (observed): readonly PropertyReport[] => {
     const { writes, lost } = lostWrites(observed);
     const wrong = broken(lost);
-    const blind = observed.woundDown ? [] : ['not every client could look in the end what is left'];
+    const blind = observed.woundDown
+      ? []
+      : [msg('redis/final-read-incomplete', 'not every client could look in the end what is left')];
     const sentences = [...(wrong.length === 0 ? [] : [told(wrong, writes.length)]), ...blind];
     const check = {
-      name: 'acknowledged writes stay',
+      id: 'redis/acknowledged-writes',
       guarantee,
-      detail: `all ${writes.length} are there`,
-      violations: sentences.map((sentence) => ({ sentence, atNs: observed.healedNs })),
+      detail: msg('redis/all-present', 'all {writes} are there', { writes: writes.length }),
+      violations: sentences.map((sentence) => ({ ...sentence, atNs: observed.healedNs })),
     };
     return [lost.length > wrong.length ? { ...check, notPromised: told(lost, writes.length) } : check];
   };
@@ -168,18 +180,18 @@ const none = (): readonly Write[] => [];
 
 const loses = (goal: string) => ({
   goal,
-  when: (_: unknown, observed: Observed) => lostWrites(observed).lost.length > 0,
+  when: (observed: Observed) => lostWrites(observed).lost.length > 0,
 });
 
 // --- what holds for all machines, in every story
 
-function programs(machines: readonly Look[]): readonly (RedisProgram & { readonly number: number })[] {
+function programs(machines: readonly NodeState[]): readonly (RedisProgram & { readonly number: number })[] {
   return machines.flatMap(({ number, program }) =>
     program !== null && 'server' in program ? [{ ...(program as RedisProgram), number }] : [],
   );
 }
 
-function oneElectedPerEpoch(machines: readonly Look[]): string | null {
+function oneElectedPerEpoch(machines: readonly NodeState[]): StructuredMessage | null {
   const elected = new Map<number, number>();
   for (const { number, program } of machines) {
     const epoch =
@@ -187,43 +199,60 @@ function oneElectedPerEpoch(machines: readonly Look[]): string | null {
     if (epoch === 0) continue;
     const other = elected.get(epoch);
     if (other !== undefined)
-      return `the sentinels of n${other} and n${number} were both elected in epoch ${epoch}`;
+      return msg(
+        'redis/two-elected',
+        'the sentinels of n{first} and n{second} were both elected in epoch {epoch}',
+        { first: other, second: number, epoch },
+      );
     elected.set(epoch, number);
   }
   return null;
 }
 
-function replicasHoldTheSame(machines: readonly Look[]): string | null {
+function replicasHoldTheSame(machines: readonly NodeState[]): StructuredMessage | null {
   const all = programs(machines);
   const [primary, ...more] = all.filter(({ server }) => server.primary === 0);
   if (primary === undefined || more.length > 0)
-    return `${more.length + (primary === undefined ? 0 : 1)} machines are primaries`;
+    return msg('redis/primary-count', '{count} machines are primaries', {
+      count: more.length + (primary === undefined ? 0 : 1),
+    });
   const { values, stream } = primary.server;
   for (const { number, server } of all) {
     const isSame =
       server.values.size === values.size &&
       [...values].every(([key, value]) => server.values.get(key) === value);
     if (!isSame || server.stream.end !== stream.end)
-      return `n${number} holds ${server.values.size} keys up to offset ${server.stream.end}, its primary n${primary.number} ${values.size} up to ${stream.end}`;
+      return msg(
+        'redis/replica-differs',
+        'n{replica} holds {keys} keys up to offset {offset}, its primary n{primary} {primaryKeys} up to {primaryOffset}',
+        {
+          replica: number,
+          keys: server.values.size,
+          offset: server.stream.end,
+          primary: primary.number,
+          primaryKeys: values.size,
+          primaryOffset: stream.end,
+        },
+      );
   }
   return null;
 }
 
+const size = { count: 5, countMin: 3 };
+
 const common = {
-  members: 5,
-  membersMin: 3,
   clients: 4,
   durationMs: 20_000,
   // Redis speaks TCP: what comes, comes in order.
   links: { reorderPer10k: 0 },
   windDownMs: 60_000,
-  invariant: oneElectedPerEpoch,
-  atEnd: replicasHoldTheSame,
-} as const satisfies Partial<SystemScenario>;
+  always: { 'one-sentinel-per-epoch': ({ services }) => oneElectedPerEpoch(services.nodes) },
+  agreement: replicasHoldTheSame,
+} as const satisfies Partial<ModelDefinition>;
 
 // --- a failover while the old primary still serves
 
-function* cutPrimaryOff(story: Story): Script {
+function* cutPrimaryOff(story: Nemesis): Script {
   yield* story.sleepBetween(3000, 6000);
   const primary = story.leader();
   const side = [primary, ...story.some(story.random.below(2), story.others(primary))];
@@ -236,17 +265,17 @@ function* cutPrimaryOff(story: Story): Script {
 
 const noPromise = 'Redis promises no acknowledged write across a failover: replication is asynchronous.';
 
-const failover = system({
+const failover: ModelDefinition = {
   ...common,
   name: 'redis-failover',
-  sentence:
+  description:
     'The primary is cut off with some clients, and goes on acknowledging writes while another is elected.',
-  program: redis(quick),
+  machines: nodes(redis(quick), size),
   workload: writing(),
   nemesis: cutPrimaryOff,
-  judge: judgeWrites(noPromise, none),
+  check: judgeWrites(noPromise, none),
   sometimes: [loses('a failover lost acknowledged writes')],
-});
+};
 
 const minReplicasMaxLagMs = 2000;
 
@@ -261,53 +290,53 @@ function afterLag(lost: readonly Write[]): readonly Write[] {
   });
 }
 
-const minReplicas = system({
+const minReplicas: ModelDefinition = {
   ...failover,
   name: 'redis-min-replicas',
-  sentence:
+  description:
     'The same cut, but a primary that heard from fewer than two replicas for 2 s refuses writes: fewer are lost.',
-  program: redis({ ...quick, minReplicasToWrite: 2, minReplicasMaxLagMs }),
-  judge: judgeWrites(
+  machines: nodes(redis({ ...quick, minReplicasToWrite: 2, minReplicasMaxLagMs }), size),
+  check: judgeWrites(
     'With min-replicas-to-write a primary that is cut off loses no more than min-replicas-max-lag.',
     afterLag,
   ),
-});
+};
 
-const waiting = system({
+const waiting: ModelDefinition = {
   ...failover,
   name: 'redis-wait',
-  sentence:
+  description:
     'The same cut, but a write counts when WAIT says that one replica has it: lost if that one was cut off, too.',
   workload: writing({ wait: 1 }),
-});
+};
 
 // --- the power fails everywhere
 
 const powerLossMs = 10_000;
 
-function* powerLoss(story: Story): Script {
+function* powerLoss(story: Nemesis): Script {
   yield* story.sleep(powerLossMs);
   for (const member of story.members) story.crash(member, 'drop');
   yield* story.sleepBetween(100, 1000);
   for (const member of story.members) story.restart(member);
 }
 
-const everySecond = system({
+const everySecond: ModelDefinition = {
   ...common,
   name: 'redis-power-loss',
-  sentence: 'All machines lose power at once; the append-only file was synced every second.',
-  program: redis(quick),
+  description: 'All machines lose power at once; the append-only file was synced every second.',
+  machines: nodes(redis(quick), size),
   workload: writing(),
   nemesis: powerLoss,
-  judge: judgeWrites(
+  check: judgeWrites(
     'With appendfsync everysec a loss of power takes at most the last two seconds.',
     (lost) => lost.filter(({ ms }) => ms < powerLossMs - 2000 || ms > powerLossMs + 100),
   ),
   sometimes: [loses('the last second of acknowledged writes was lost')],
-});
+};
 
 /** The first primary fails for good. Then all the others lose power. */
-function* failoverAndPowerLoss(story: Story): Script {
+function* failoverAndPowerLoss(story: Nemesis): Script {
   yield* story.sleepBetween(1000, 2000);
   const first = story.leader();
   story.crash(first, 'drop');
@@ -318,24 +347,24 @@ function* failoverAndPowerLoss(story: Story): Script {
   for (const member of story.others(first)) story.restart(member);
 }
 
-const always = system({
+const always: ModelDefinition = {
   ...everySecond,
   name: 'redis-fsync-always',
-  sentence:
+  description:
     'A new primary is elected, then all lose power; it synced every write before its answer, and loses none.',
-  program: redis({ ...quick, appendfsync: 'always' }),
+  machines: nodes(redis({ ...quick, appendfsync: 'always' }), size),
   nemesis: failoverAndPowerLoss,
-  judge: judgeWrites(
+  check: judgeWrites(
     'With appendfsync always a write is on the disk of its primary before the answer, and outlives a loss of power.',
     (lost) => lost.filter(({ by }) => by !== 1),
   ),
   sometimes: [],
-});
+};
 
 // --- what it does promise
 
 /** Replicas come and go; the primary is well. */
-function* troubledReplicas(story: Story): Script {
+function* troubledReplicas(story: Nemesis): Script {
   for (;;) {
     yield* story.sleepBetween(200, 2000);
     const replica = story.random.pick(story.followers());
@@ -351,20 +380,20 @@ function* troubledReplicas(story: Story): Script {
   }
 }
 
-const steadyPrimary = system({
+const steadyPrimary: ModelDefinition = {
   ...common,
   name: 'redis-steady-primary',
-  sentence:
+  description:
     'Replicas crash, pause and are cut off while the primary is well: nothing is lost, and all catch up.',
-  program: redis({ ...quick, backlogChars: 5000 }),
+  machines: nodes(redis({ ...quick, backlogChars: 5000 }), size),
   workload: writing({ shares: true }),
   model: registers,
   nemesis: troubledReplicas,
-  judge: judgeWrites('A primary that neither fails nor is replaced loses nothing.', everyOne),
-});
+  check: judgeWrites('A primary that neither fails nor is replaced loses nothing.', everyOne),
+};
 
 /** One replica after the other falls behind, the last one shortly before the primary fails. */
-function* replicasFallBehind(story: Story): Script {
+function* replicasFallBehind(story: Nemesis): Script {
   yield* story.sleepBetween(3000, 6000);
   const primary = story.leader();
   for (const replica of story.random.shuffle(story.followers())) {
@@ -375,22 +404,22 @@ function* replicasFallBehind(story: Story): Script {
   story.heal();
 }
 
-const bestReplica = system({
+const bestReplica: ModelDefinition = {
   ...failover,
   name: 'redis-best-replica',
-  sentence:
+  description:
     'The replicas fall behind one by one, and the primary fails: the one with the largest offset takes over.',
   workload: writing({ wait: 1 }),
   nemesis: replicasFallBehind,
-  judge: judgeWrites(
+  check: judgeWrites(
     'What WAIT confirmed is kept as long as the replica that has it can be elected.',
     everyOne,
   ),
   sometimes: [],
-});
+};
 
 /** Slow links and disks, so that several sentinels ask for votes at once, and voters that crash between two candidates. */
-function* disputedElections(story: Story): Script {
+function* disputedElections(story: Nemesis): Script {
   story.links({ delayMinMs: 20, delayMeanMs: 100, reorderPer10k: 0 });
   for (const member of story.members) story.slowDisk(member, { syncMinMs: 20, syncMeanMs: 100 });
   for (;;) {
@@ -411,24 +440,24 @@ function* disputedElections(story: Story): Script {
   }
 }
 
-const elections = system({
+const elections: ModelDefinition = {
   ...failover,
   name: 'redis-elections',
-  sentence:
+  description:
     'Primaries fail again and again, sentinels ask for votes at once and crash: one at most is elected per epoch.',
   durationMs: 60_000,
   nemesis: disputedElections,
-});
+};
 
-const anything = system({
+const anything: ModelDefinition = {
   ...failover,
   name: 'redis-any-faults',
-  sentence:
+  description:
     'Machines crash, pause and lose each other: whatever is lost, all agree in the end on one primary and its data.',
-  nemesis: anyFaults,
-});
+  nemesis: serialFaults,
+};
 
-export const redisStories: readonly SystemScenario[] = [
+export const redisStories: readonly ModelScenario[] = [
   steadyPrimary,
   failover,
   minReplicas,
@@ -438,4 +467,4 @@ export const redisStories: readonly SystemScenario[] = [
   anything,
   everySecond,
   always,
-];
+].map(modelScenario);

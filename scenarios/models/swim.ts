@@ -20,7 +20,7 @@
  * Left out: leaving on purpose, the ping over TCP, encryption, what keeps the full exchanges of large clusters rare.
  * Sources: the SWIM paper (Das, Gupta, Motivala 2002), the Lifeguard paper (Dadgar, Phillips, Currey 2017), Consul's reference of `gossip_lan`.
  */
-import type { Data, Machine, Program } from '../../sim/runtimes/callback/api.ts';
+import type { Machine, Program } from '../../sim/runtimes/callback/callback.ts';
 
 /** Consul's defaults for machines in one network. */
 const probeIntervalMs = 1000;
@@ -113,12 +113,12 @@ export class Gossiper implements Program {
     machine.after(random.between(0, exchangeIntervalMs), () => this.exchange());
   }
 
-  onRequest(_: Data, answer: (response: Data) => void): void {
+  onRequest(_: unknown, answer: (response: unknown) => void): void {
     const view: View = { alive: this.all('alive'), suspect: this.all('suspect'), dead: this.all('dead') };
     answer(view);
   }
 
-  onMessage(message: Data, from: number): void {
+  onMessage(message: unknown, from: number): void {
     const got = message as Message;
     switch (got.type) {
       case 'ping':

@@ -6,16 +6,13 @@
  *     n1 says that it is dead          the first who knows
  *     n4 says that it is dead          the last one
  */
-import { plural } from '../../sim/checkers/linearizability/report.ts';
-import {
-  type Client,
-  type Observed,
-  type ScenarioCheck,
-  type Script,
-  type Story,
-  system,
-  type SystemScenario,
-} from '../../sim/runtimes/callback/api.ts';
+import type { Client } from '../../sim/run/clients.ts';
+import type { Observed } from '../../sim/run/scenario.ts';
+import type { PropertyReport } from '../../sim/trace/violation.ts';
+import type { Script } from '../../sim/world/script.ts';
+import type { Nemesis } from '../../sim/faults/nemesis.ts';
+import { modelScenario, nodes, type ModelScenario } from './model_scenario.ts';
+import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 import { Gossiper, suspicionMs, type View } from './swim.ts';
 
 /** What the witness saw of one machine, until it writes down something else: its view, or null if nothing runs there. */
@@ -109,18 +106,18 @@ function learnMsMax(machines: number): number {
 }
 
 const check = (
-  name: string,
+  id: string,
   guarantee: string,
-  detail: string,
-  sentences: readonly (readonly [sentence: string, atMs: number])[],
-): ScenarioCheck => ({
-  name,
+  detail: StructuredMessage,
+  sentences: readonly (readonly [sentence: StructuredMessage, atMs: number])[],
+): PropertyReport => ({
+  id,
   guarantee,
   detail,
-  violations: sentences.map(([sentence, atMs]) => ({ sentence, atNs: atMs * 1e6 })),
+  violations: sentences.map(([sentence, atMs]) => ({ ...sentence, atNs: atMs * 1e6 })),
 });
 
-function allLearn(observed: Observed): ScenarioCheck {
+function allLearn(observed: Observed): PropertyReport {
   const { absences } = findings(observed);
   const members = [...new Set(observed.notes.map(({ data }) => (data as Seen).member))];
   const boundMs = learnMsMax(members.length);
@@ -132,101 +129,135 @@ function allLearn(observed: Observed): ScenarioCheck {
       .filter((other) => wasThere(other) && (learned.get(other) ?? Infinity) > boundMs)
       .map(
         (other) =>
-          [`n${other} did not learn within ${seconds(boundMs)} that n${member} had ended`, fromMs] as const,
+          [
+            msg('swim/detection-late', '{other} did not learn within {bound} that {member} had ended', {
+              other: `n${other}`,
+              bound: seconds(boundMs),
+              member: `n${member}`,
+            }),
+            fromMs,
+          ] as const,
       );
   });
   const guarantee = 'Everybody learns of a machine’s end within a bounded time (SWIM paper, section 4.3).';
-  return check('all learn of an end', guarantee, told(observed), late);
+  return check('swim/completeness', guarantee, told(observed), late);
 }
 
-function nobodyIsBuried(observed: Observed): ScenarioCheck {
+function nobodyIsBuried(observed: Observed): PropertyReport {
   const { falseAlarms } = findings(observed);
   const guarantee =
     'Who is only slow hears that it is suspected, and refutes in time (SWIM paper, section 4.2).';
   const found =
     falseAlarms === 0
       ? []
-      : [[`${plural(falseAlarms, 'time')} a machine was taken for dead that was not`, 0] as const];
-  return check('no false alarm', guarantee, told(observed), found);
+      : [
+          [
+            msg('swim/false-positive', '{times} times a machine was taken for dead that was not', {
+              times: falseAlarms,
+            }),
+            0,
+          ] as const,
+        ];
+  return check('swim/accuracy', guarantee, told(observed), found);
 }
 
 /** A cut can't be told from an end. */
-function whoIsBuried(observed: Observed): ScenarioCheck {
+function whoIsBuried(observed: Observed): PropertyReport {
   const { falseAlarms } = findings(observed);
   const guarantee = 'Nobody takes a machine for dead that runs.';
-  const plain = { name: 'no false alarm', guarantee, detail: told(observed), violations: [] };
+  const plain = { id: 'swim/accuracy', guarantee, detail: told(observed), violations: [] };
   if (falseAlarms === 0) return plain;
   return {
     ...plain,
-    notPromised: `${plural(falseAlarms, 'time')} a machine was taken for dead that only could not be reached`,
+    notPromised: msg(
+      'swim/unreachable-declared-dead',
+      '{times} times a machine was taken for dead that only could not be reached',
+      { times: falseAlarms },
+    ),
   };
 }
 
-function allAgree({ woundDown, notes, healedNs }: Observed): ScenarioCheck {
+function allAgree({ woundDown, notes, healedNs }: Observed): PropertyReport {
   const last = new Map(notes.map(({ data }) => [(data as Seen).member, (data as Seen).view]));
   const differing = [...last].filter(([, view]) => view?.alive.length !== last.size);
-  const words = differing.map(
-    ([member, view]) => `n${member} takes ${view?.alive.join(', ') ?? 'nobody'} for alive`,
+  const words = differing.map(([member, view]) =>
+    msg('swim/view', '{member} takes {alive} for alive', {
+      member: `n${member}`,
+      alive: view?.alive.join(', ') ?? 'nobody',
+    }),
   );
   const guarantee = 'Some time after the last fault all machines know all others to be alive.';
   const found = woundDown
     ? []
-    : [[`after ${seconds(agreeMsMax)}: ${words.join('; ')}`, healedNs / 1e6] as const];
-  return check('all agree in the end', guarantee, plural(last.size, 'machine'), found);
+    : [
+        [
+          msg('swim/views-differ', 'after {bound}: {views}', { bound: seconds(agreeMsMax), views: words }),
+          healedNs / 1e6,
+        ] as const,
+      ];
+  return check(
+    'swim/convergence',
+    guarantee,
+    msg('check/machines', '{count} machines', { count: last.size }),
+    found,
+  );
 }
 
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
 
 /** What a run shows beside its verdict. */
-function told(observed: Observed): string {
+function told(observed: Observed): StructuredMessage {
   const { absences, falseAlarms, suspicions } = findings(observed);
   const times = absences.flatMap(({ learned }) => [...learned.values()]);
-  const learned =
-    times.length === 0
-      ? ''
-      : `learned after ${seconds(Math.min(...times))} to ${seconds(Math.max(...times))}, `;
-  return `${learned}${plural(suspicions, 'suspicion')}, ${plural(falseAlarms, 'false alarm')}`;
+  const counts = msg('swim/counts', '{suspicions} suspicions, {falseAlarms} false alarms', {
+    suspicions,
+    falseAlarms,
+  });
+  if (times.length === 0) return counts;
+  return msg('swim/detection-times', 'learned after {min} to {max}, {counts}', {
+    min: seconds(Math.min(...times)),
+    max: seconds(Math.max(...times)),
+    counts,
+  });
 }
 
 // --- the stories
 
 const common = {
-  program: (machine) => new Gossiper(machine),
+  machines: nodes((machine) => new Gossiper(machine), { count: 5, countMin: 3 }),
   // Several witnesses would each tell the same end.
   workload: (client) => (client.number === 1 ? witness(client) : client.sleep(0)),
   clients: 1,
-  members: 5,
-  membersMin: 3,
   windDownMs: agreeMsMax,
-} as const satisfies Partial<SystemScenario>;
+} as const satisfies Partial<ModelScenario>;
 
-const death = system({
+const death = modelScenario({
   ...common,
   name: 'swim-death',
-  sentence: 'Machines die, and stay away for a minute; the others find out, and tell each other.',
+  description: 'Machines die, and stay away for a minute; the others find out, and tell each other.',
   durationMs: 80_000,
-  *nemesis(story: Story) {
+  *nemesis(story: Nemesis) {
     if (story.random.chance(1, 2)) story.links({ lossPer10k: 500 });
     for (;;) {
       yield* story.sleepBetween(5000, 10_000);
       yield* story.bounce(story.random.pick(story.members), 60_000);
     }
   },
-  judge: (observed) => [allLearn(observed), nobodyIsBuried(observed), allAgree(observed)],
+  check: (observed) => [allLearn(observed), nobodyIsBuried(observed), allAgree(observed)],
   sometimes: [
     {
       goal: 'all learned of an end',
-      when: (_, observed) => findings(observed).absences.some(({ learned }) => learned.size > 1),
+      when: (observed) => findings(observed).absences.some(({ learned }) => learned.size > 1),
     },
   ],
 });
 
-const slow = system({
+const slow = modelScenario({
   ...common,
   name: 'swim-slow',
-  sentence: 'Machines stand still for seconds: they are suspected, hear of it, and refute.',
+  description: 'Machines stand still for seconds: they are suspected, hear of it, and refute.',
   durationMs: 60_000,
-  *nemesis(story: Story) {
+  *nemesis(story: Nemesis) {
     for (;;) {
       yield* story.sleepBetween(1000, 4000);
       const member = story.random.pick(story.members);
@@ -236,40 +267,40 @@ const slow = system({
       story.resume(member);
     }
   },
-  judge: (observed) => [nobodyIsBuried(observed), allAgree(observed)],
+  check: (observed) => [nobodyIsBuried(observed), allAgree(observed)],
   sometimes: [
-    { goal: 'a slow machine was suspected', when: (_, observed) => findings(observed).suspicions > 0 },
+    { goal: 'a slow machine was suspected', when: (observed) => findings(observed).suspicions > 0 },
   ],
 });
 
-const split = system({
+const split = modelScenario({
   ...common,
   name: 'swim-split',
-  sentence:
+  description:
     'The network falls in two, each half buries the other, and when it is whole again all find each other.',
   durationMs: 90_000,
-  *nemesis(story: Story) {
+  *nemesis(story: Nemesis) {
     yield* story.sleepBetween(5000, 10_000);
     story.split();
     yield* story.sleepBetween(20_000, 70_000);
     story.heal();
   },
-  judge: (observed) => [whoIsBuried(observed), allAgree(observed)],
+  check: (observed) => [whoIsBuried(observed), allAgree(observed)],
   sometimes: [
     {
       goal: 'machines that live were taken for dead',
-      when: (_, observed) => findings(observed).falseAlarms > 0,
+      when: (observed) => findings(observed).falseAlarms > 0,
     },
   ],
 });
 
-const anything = system({
+const anything = modelScenario({
   ...common,
   name: 'swim-anything',
-  sentence: 'Machines crash, pause and lose each other; when that is over, all know all others again.',
+  description: 'Machines crash, pause and lose each other; when that is over, all know all others again.',
   durationMs: 60_000,
-  judge: (observed) => [allAgree(observed)],
+  check: (observed) => [allAgree(observed)],
   sometimes: [],
 });
 
-export const swimStories: readonly SystemScenario[] = [death, slow, split, anything];
+export const swimStories: readonly ModelScenario[] = [death, slow, split, anything];

@@ -9,7 +9,7 @@
  * A zxid is an epoch and a counter. Messages of an older connection are dropped, and gaps are sent again, as TCP does it for the original.
  * Different from the original: no snapshots (the log is kept whole), and ticks of 100 ms, not 2 s, so that short runs see elections.
  */
-import type { Machine } from '../../sim/runtimes/callback/port.ts';
+import type { Machine } from '../../sim/runtimes/callback/callback.ts';
 
 const tickMs = 100;
 /** Ticks without a majority (the leader) or without the leader (followers) until it is given up: `syncLimit`, 5 in the original's example. */

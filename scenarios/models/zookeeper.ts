@@ -12,8 +12,10 @@
  * Different from the original: no access lists and no `multi`; a client asks for its events (`wait`), for servers here only answer; a watch
  * ends when its server loses the leader, and clients read again, which the original's library does for them.
  */
-import { type Data, type Look, type Machine, type Program, refused } from '../../sim/runtimes/callback/api.ts';
+import type { NodeState, Machine, Program } from '../../sim/runtimes/callback/callback.ts';
+import { refused } from '../../sim/run/clients.ts';
 import { type Transaction, Zab } from './zab.ts';
+import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 
 export type Change =
   | {
@@ -57,7 +59,7 @@ export interface Reply {
   readonly zxid: number;
   /** What its watches saw since the last reply. */
   readonly events: readonly string[];
-  readonly value?: Data;
+  readonly value?: unknown;
   readonly error?: string;
 }
 
@@ -147,7 +149,7 @@ export class Tree {
   }
 }
 
-type Answer = (response: Data) => void;
+type Answer = (response: unknown) => void;
 
 export class Server implements Program {
   /** After each change that it applied: a number that stands for the whole history up to there. */
@@ -185,11 +187,11 @@ export class Server implements Program {
     });
   }
 
-  onMessage(message: Data, from: number): void {
+  onMessage(message: unknown, from: number): void {
     this.zab.onMessage(message as Parameters<Zab<Ordered>['onMessage']>[0], from);
   }
 
-  onRequest(data: Data, answer: Answer): void {
+  onRequest(data: unknown, answer: Answer): void {
     const request = data as Request;
     const { session = 0, seen = 0 } = request;
     if (!this.zab.isServing || seen > this.zab.applied) {
@@ -290,21 +292,27 @@ function mixed(hash: number, text: string): number {
 }
 
 /** What all members applied is the beginning of one history. */
-export function oneHistory(machines: readonly Look[]): string | null {
+export function oneHistory(machines: readonly NodeState[]): StructuredMessage | null {
   const running = machines.filter(({ program }) => program instanceof Server);
   for (const a of running) {
     for (const b of running) {
       const [one, other] = [a, b].map(({ program }) => (program as Server).history) as [number[], number[]];
       const at = Math.min(one.length, other.length) - 1;
       if (b.number > a.number && one[at] !== other[at])
-        return `n${a.number} and n${b.number} applied different changes: they part at change ${one.findIndex((each, i) => each !== other[i]) + 1}`;
+        return msg(
+          'zookeeper/histories-differ',
+          'n{first} and n{second} applied different changes: they part at change {change}',
+          { first: a.number, second: b.number, change: one.findIndex((each, i) => each !== other[i]) + 1 },
+        );
     }
   }
   return null;
 }
 
 /** When all is quiet, nobody is behind. */
-export function sameTree(machines: readonly Look[]): string | null {
+export function sameTree(machines: readonly NodeState[]): StructuredMessage | null {
   const lengths = machines.map(({ program }) => (program instanceof Server ? program.history.length : 0));
-  return new Set(lengths).size === 1 ? null : `the machines applied ${lengths.join(', ')} changes`;
+  return new Set(lengths).size === 1
+    ? null
+    : msg('zookeeper/not-converged', 'the machines applied {counts} changes', { counts: lengths.join(', ') });
 }

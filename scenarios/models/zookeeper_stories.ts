@@ -9,17 +9,14 @@
  *     zookeeper-lock-herd       locks that watch the parent  each release wakes everybody
  *     zookeeper-lock            locks that watch the next    it wakes one
  */
-import {
-  type Client,
-  impossible,
-  type Model,
-  type Observed,
-  type ScenarioCheck,
-  type Script,
-  type Story,
-  system,
-} from '../../sim/runtimes/callback/api.ts';
-import type { SystemScenario } from '../../sim/runtimes/callback/port.ts';
+import type { Client } from '../../sim/run/clients.ts';
+import { impossible, type Model } from '../../sim/checkers/linearizability/model.ts';
+import type { Observed } from '../../sim/run/scenario.ts';
+import type { PropertyReport } from '../../sim/trace/violation.ts';
+import type { Script } from '../../sim/world/script.ts';
+import type { Nemesis } from '../../sim/faults/nemesis.ts';
+import { modelScenario, nodes, type ModelDefinition, type ModelScenario } from './model_scenario.ts';
+import { msg, type StructuredMessage } from '../../sim/base/message.ts';
 import { epochOf, zxidText } from './zab.ts';
 import {
   type Change,
@@ -79,7 +76,12 @@ export class Connection {
     const before = this.known.get(path) ?? 0;
     if (node !== null) {
       if (node.changed < before)
-        this.client.note('back', `read ${path} as of ${zxidText(node.changed)} after ${zxidText(before)}`);
+        this.client.note('back', {
+          client: `c${this.client.number}`,
+          path,
+          zxid: zxidText(node.changed),
+          before: zxidText(before),
+        });
       this.known.set(path, node.changed);
     }
     return node;
@@ -145,14 +147,20 @@ function* changeAndRead(client: Client): Script {
   }
 }
 
-function noneGoesBack({ notes }: Observed): readonly ScenarioCheck[] {
+function noneGoesBack({ notes }: Observed): readonly PropertyReport[] {
   const back = notes.filter(({ topic }) => topic === 'back');
   return [
     {
-      name: 'no client goes back',
+      id: 'zookeeper/monotonic-reads',
       guarantee: 'A client never reads a state that is older than what it has seen or written.',
-      detail: '',
-      violations: back.map(({ client, ns, data }) => ({ sentence: `c${client} ${String(data)}`, atNs: ns })),
+      violations: back.map(({ ns, data }) => ({
+        ...msg(
+          'zookeeper/read-went-back',
+          '{client} read {path} as of {zxid} after {before}',
+          data as Record<'client' | 'path' | 'zxid' | 'before', string>,
+        ),
+        atNs: ns,
+      })),
     },
   ];
 }
@@ -160,10 +168,10 @@ function noneGoesBack({ notes }: Observed): readonly ScenarioCheck[] {
 const milliseconds = (ns: number): string => `${(ns / 1e6).toFixed(1)} ms`;
 
 const zookeeper = {
-  program: (machine) => new Server(machine),
-  invariant: oneHistory,
-  atEnd: sameTree,
-} as const satisfies Partial<SystemScenario>;
+  machines: nodes((machine) => new Server(machine)),
+  always: { 'one-history': ({ services }) => oneHistory(services.nodes) },
+  agreement: sameTree,
+} as const satisfies Partial<ModelDefinition>;
 
 // --- reads
 
@@ -203,11 +211,11 @@ function readers(isSynced: boolean) {
 }
 
 /** A read is stale if a later change had been acknowledged before it was asked for. */
-function staleReads({ notes }: Observed): readonly ScenarioCheck[] {
+function staleReads({ notes }: Observed): readonly PropertyReport[] {
   const newest = new Map<string, Written>();
   const asked = new Map<number, { readonly before: Written | undefined; readonly ns: number }>();
-  const stale: string[] = [];
-  const wrong: { readonly sentence: string; readonly atNs: number }[] = [];
+  const stale: StructuredMessage[] = [];
+  const wrong: PropertyReport['violations'][number][] = [];
   let reads = 0;
   for (const { topic, client, ns, data } of notes) {
     const { path, zxid, epoch, isSynced } = data as ReadNote;
@@ -218,37 +226,60 @@ function staleReads({ notes }: Observed): readonly ScenarioCheck[] {
     const { before, ns: askedNs } = asked.get(client) ?? { before: undefined, ns };
     if (before === undefined || zxid >= before.zxid) continue;
     const ago = milliseconds(askedNs - before.ns);
-    const sentence = `at ${milliseconds(ns)} c${client} read ${path} as of ${zxidText(zxid)}, though ${zxidText(before.zxid)} had been acknowledged to c${before.client} ${ago} before it asked`;
+    const sentence = msg(
+      'zookeeper/stale-read',
+      'at {atNs} {client} read {path} as of {zxid}, though {latest} had been acknowledged to {writer} {ago} before it asked',
+      {
+        atNs: ns,
+        client: `c${client}`,
+        path,
+        zxid: zxidText(zxid),
+        latest: zxidText(before.zxid),
+        writer: `c${before.client}`,
+        ago,
+      },
+    );
     // A leader that was replaced can't know what the next one ordered; what it ordered itself it must.
-    if (isSynced && epochOf(before.zxid) <= epoch) wrong.push({ sentence, atNs: ns });
+    if (isSynced && epochOf(before.zxid) <= epoch) wrong.push({ ...sentence, atNs: ns });
     else stale.push(sentence);
   }
   return [
     {
-      name: 'reads show the latest change',
+      id: 'zookeeper/fresh-reads',
       guarantee:
         'A linearizable store promises it. Here a server answers from its own tree, which may be behind; after a sync it has what its leader has.',
-      detail: `${reads} reads`,
+      detail: msg('zookeeper/reads', '{reads} reads', { reads }),
       violations: wrong,
-      ...legal(`${stale.length} of ${reads} reads were stale, which is legal`, stale),
+      ...legal(
+        msg('zookeeper/legal-stale-reads', '{stale} of {reads} reads were stale, which is legal', {
+          stale: stale.length,
+          reads,
+        }),
+        stale,
+      ),
     },
   ];
 }
 
 /** A loss that nobody promised to prevent, with the first case. */
-function legal(count: string, cases: readonly string[]): Pick<ScenarioCheck, 'notPromised'> {
+function legal(
+  count: StructuredMessage,
+  cases: readonly StructuredMessage[],
+): Pick<PropertyReport, 'notPromised'> {
   const [first] = cases;
-  return first === undefined ? {} : { notPromised: `${count}: ${first}` };
+  return first === undefined
+    ? {}
+    : { notPromised: msg('zookeeper/example', '{count}: {first}', { count, first }) };
 }
 
 /** It shows now and then, or the story has lost its point. */
 function shows(
   goal: string,
-  judge: (observed: Observed) => readonly ScenarioCheck[],
-): Pick<SystemScenario, 'judge' | 'sometimes'> {
+  judge: (observed: Observed) => readonly PropertyReport[],
+): Pick<ModelScenario, 'check' | 'sometimes'> {
   const isLost = (observed: Observed): boolean =>
     judge(observed).some(({ notPromised }) => notPromised !== undefined);
-  return { judge, sometimes: [{ goal, when: (_, observed) => isLost(observed) }] };
+  return { check: judge, sometimes: [{ goal, when: (observed) => isLost(observed) }] };
 }
 
 // --- watches
@@ -272,21 +303,31 @@ function* watchOrWrite(client: Client): Script {
   }
 }
 
-function missedChanges({ notes }: Observed): readonly ScenarioCheck[] {
+function missedChanges({ notes }: Observed): readonly PropertyReport[] {
   const events = notes.filter(({ topic }) => topic === 'told');
   const missed = events.flatMap(({ client, ns, data }) => {
     const { last, version } = data as { readonly last: number; readonly version: number };
     if (version <= last + 1) return [];
-    return `c${client} had read version ${last}, was told once of a change, and at ${milliseconds(ns)} read version ${version}`;
+    return msg(
+      'zookeeper/missed-change',
+      '{client} had read version {last}, was told once of a change, and at {atNs} read version {version}',
+      { client: `c${client}`, last, atNs: ns, version },
+    );
   });
   return [
     {
-      name: 'watches tell every change',
+      id: 'zookeeper/complete-watches',
       guarantee:
         'Watches of etcd promise it. Here a watch is told once, and not what changes until the next read.',
-      detail: `${events.length} events`,
+      detail: msg('zookeeper/events', '{events} events', { events: events.length }),
       violations: [],
-      ...legal(`after ${missed.length} of ${events.length} events changes had been missed`, missed),
+      ...legal(
+        msg('zookeeper/missed-changes', 'after {missed} of {events} events changes had been missed', {
+          missed: missed.length,
+          events: events.length,
+        }),
+        missed,
+      ),
     },
   ];
 }
@@ -336,8 +377,8 @@ function* holdOnce(client: Client, connection: Connection, isNaive: boolean): Sc
   return (yield* connection.ask({ op: 'delete', path: own })) !== null;
 }
 
-function locks({ notes, healedNs }: Observed): readonly ScenarioCheck[] {
-  const overlaps: { sentence: string; atNs: number }[] = [];
+function locks({ notes, healedNs }: Observed): readonly PropertyReport[] {
+  const overlaps: PropertyReport['violations'][number][] = [];
   const holders = new Set<number>();
   let lastNs = 0;
   for (const { topic, client, ns } of notes) {
@@ -345,32 +386,44 @@ function locks({ notes, healedNs }: Observed): readonly ScenarioCheck[] {
     if (topic !== 'holds') continue;
     lastNs = ns;
     for (const other of holders)
-      overlaps.push({ sentence: `c${client} got the lock while c${other} held it`, atNs: ns });
+      overlaps.push({
+        ...msg('zookeeper/two-holders', '{client} got the lock while {other} held it', {
+          client: `c${client}`,
+          other: `c${other}`,
+        }),
+        atNs: ns,
+      });
     holders.add(client);
   }
   const idleNs = healedNs - lastNs;
-  const stuck = { sentence: `nobody got the lock for the last ${milliseconds(idleNs)}`, atNs: healedNs };
+  const stuck = {
+    ...msg('zookeeper/lock-stuck', 'nobody got the lock for the last {idleNs}', { idleNs }),
+    atNs: healedNs,
+  };
   const count = (wanted: string): number => notes.filter(({ topic }) => topic === wanted).length;
   const [releases, woken] = [count('releases'), count('woke')];
   const each = (woken / Math.max(1, releases)).toFixed(1);
-  const herd = `a herd: each of ${releases} releases woke ${each} clients, and one of them got the lock`;
+  const herd = msg(
+    'zookeeper/herd',
+    'a herd: each of {releases} releases woke {woken} clients, and one of them got the lock',
+    { releases, woken: each },
+  );
   return [
     {
-      name: 'one holds the lock',
+      id: 'zookeeper/mutual-exclusion',
       guarantee: 'While sessions live, the lowest node has one owner.',
-      detail: `${releases} releases`,
+      detail: msg('zookeeper/releases', '{releases} releases', { releases }),
       violations: overlaps,
     },
     {
-      name: 'the lock goes on',
+      id: 'zookeeper/lock-progress',
       guarantee: 'When its holder has died, its session ends, and its node with it.',
-      detail: '',
       violations: idleNs > 3 * sessionMs * 1e6 ? [stuck] : [],
     },
     {
-      name: 'a release wakes one',
+      id: 'zookeeper/no-herd',
       guarantee: 'It does if whoever waits watches only the node before its own.',
-      detail: `${each} woken by each release`,
+      detail: msg('zookeeper/woken', '{woken} woken by each release', { woken: each }),
       violations: [],
       ...(woken > 1.5 * releases ? { notPromised: herd } : {}),
     },
@@ -378,7 +431,7 @@ function locks({ notes, healedNs }: Observed): readonly ScenarioCheck[] {
 }
 
 /** One machine at a time, and soon back. Only who died loses a session. */
-function* oneAtATime(story: Story): Script {
+function* oneAtATime(story: Nemesis): Script {
   for (;;) {
     yield* story.sleepBetween(2000, 5000);
     const client = story.endpointOfClient(story.random.between(1, story.clientCount));
@@ -387,7 +440,7 @@ function* oneAtATime(story: Story): Script {
 }
 
 /** What was acknowledged before it was safe on a slow disk is gone now. */
-function* powerFailures(story: Story): Script {
+function* powerFailures(story: Nemesis): Script {
   for (;;) {
     for (const member of story.members)
       story.slowDisk(member, { syncMinMs: 1, syncMeanMs: story.random.between(1, 60) });
@@ -399,60 +452,61 @@ function* powerFailures(story: Story): Script {
   }
 }
 
-const lockStory = { ...zookeeper, clients: 8, nemesis: oneAtATime, judge: locks } as const;
+const lockStory = { ...zookeeper, clients: 8, nemesis: oneAtATime, check: locks } as const;
 
-export const zookeeperStories: readonly SystemScenario[] = [
-  system({
+export const zookeeperStories: readonly ModelScenario[] = [
+  modelScenario({
     ...zookeeper,
     name: 'zookeeper',
-    sentence:
+    description:
       'ZooKeeper under all faults: changes are linearizable, and no client goes back behind what it saw.',
     workload: changeAndRead,
     model: changes,
-    judge: noneGoesBack,
+    check: noneGoesBack,
   }),
-  system({
+  modelScenario({
     ...zookeeper,
     name: 'zookeeper-power',
-    sentence:
+    description:
       'All servers of ZooKeeper lose power at once, again and again, on slow disks: nothing acknowledged is lost.',
     workload: changeAndRead,
     model: changes,
-    judge: noneGoesBack,
+    check: noneGoesBack,
     nemesis: powerFailures,
   }),
-  system({
+  modelScenario({
     ...zookeeper,
     name: 'zookeeper-reads',
-    sentence: 'ZooKeeper’s servers answer reads from their own tree: some are stale, which is legal.',
+    description: 'ZooKeeper’s servers answer reads from their own tree: some are stale, which is legal.',
     workload: readers(false),
     ...shows('a read is stale', staleReads),
   }),
-  system({
+  modelScenario({
     ...zookeeper,
     name: 'zookeeper-sync-reads',
-    sentence: 'A sync before each read of ZooKeeper ends stale reads, nearly always.',
+    description: 'A sync before each read of ZooKeeper ends stale reads, nearly always.',
     workload: readers(true),
-    judge: staleReads,
+    check: staleReads,
   }),
-  system({
+  modelScenario({
     ...zookeeper,
     name: 'zookeeper-watches',
-    sentence: 'One-time watches of ZooKeeper miss what changes between an event and the next read.',
+    description: 'One-time watches of ZooKeeper miss what changes between an event and the next read.',
     workload: watchOrWrite,
     ...shows('a watch misses a change', missedChanges),
   }),
-  system({
+  modelScenario({
     ...lockStory,
     name: 'zookeeper-lock-herd',
-    sentence: 'ZooKeeper’s lock, built naively: everybody watches the parent, and each release wakes all.',
+    description: 'ZooKeeper’s lock, built naively: everybody watches the parent, and each release wakes all.',
     workload: locking(true),
     ...shows('a release wakes a herd', locks),
   }),
-  system({
+  modelScenario({
     ...lockStory,
     name: 'zookeeper-lock',
-    sentence: 'ZooKeeper’s lock, built well: each client watches the one before it, and a release wakes one.',
+    description:
+      'ZooKeeper’s lock, built well: each client watches the one before it, and a release wakes one.',
     workload: locking(false),
   }),
 ];

@@ -3,8 +3,10 @@
  */
 import { nsPerMs } from '../../core/limits.ts';
 import type { CallResult, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
+import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { msg } from '../../sim/base/message.ts';
+import type { PropertyReport } from '../../sim/trace/violation.ts';
 
 /** Longer than any answer takes while all is well, and shorter than an election. */
 const answerMsMax = 1000;
@@ -90,16 +92,26 @@ class ExpectingClient implements WorkloadClient {
 }
 
 /** For stories without faults: whoever asks is answered soon. */
-export function judgeAnswers(observed: Observed): ScenarioCheck[] {
+export function judgeAnswers(observed: Observed): PropertyReport[] {
   const late = observed.notes.filter((note) => note.topic === topic);
   return [
     {
-      name: 'answers without further traffic',
+      id: 'etcd/prompt-responses',
       guarantee: `While every member runs and every link works, each request is answered within ${answerMsMax / 1000} s, whether anybody else asks anything or not (liveness).`,
-      detail: observed.clients === 1 ? '1 client' : `${observed.clients} clients`,
+      detail:
+        observed.clients === 1
+          ? msg('workload/one-client', '1 client')
+          : msg('workload/clients', '{clients} clients', { clients: observed.clients }),
       violations: late.map(({ client, ns, data }) => {
         const { what, ms } = data as { readonly what: string; readonly ms: number };
-        return { sentence: `c${client} waited ${ms} ms for ${what}, and nothing was wrong`, atNs: ns };
+        return {
+          ...msg('workload/slow-response', 'c{client} waited {ms} ms for {request}, and nothing was wrong', {
+            client,
+            ms,
+            request: what,
+          }),
+          atNs: ns,
+        };
       }),
     },
   ];

@@ -15,7 +15,11 @@ import { bytes } from '../../core/client/keys.ts';
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
 import type { LeaseId } from '../../core/store/mvcc/revision.ts';
 import { revisionOf } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
-import { anyClientRequest, type AnyRequestOptions, anyWatchRequest } from '../../sim/services/etcd/any_request.ts';
+import {
+  anyClientRequest,
+  type AnyRequestOptions,
+  anyWatchRequest,
+} from '../../sim/services/etcd/any_request.ts';
 import type { Workload } from '../../sim/services/etcd/scenario.ts';
 import type { RandomStream } from '../../sim/world/random.ts';
 import type { Script } from '../../sim/world/script.ts';

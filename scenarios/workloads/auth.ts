@@ -15,9 +15,12 @@ import {
 } from '../../sim/services/etcd/checkers/recipes/permissions.ts';
 import { anyClientRequest } from '../../sim/services/etcd/any_request.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
+import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { authKinds } from './any_calls.ts';
+import { msg } from '../../sim/base/message.ts';
+import type { PropertyReport } from '../../sim/trace/violation.ts';
+import { summaryOf } from '../../sim/checkers/history/messages.ts';
 
 /** They lie before all keys on which `meddle` gives permissions. */
 const guardedKeys = ['Left', 'Right'] as const;
@@ -238,7 +241,7 @@ function* obey(client: WorkloadClient, trespass: boolean): Script {
   yield* etcd.signOut();
 }
 
-export function judgeAuth({ notes }: Observed): readonly ScenarioCheck[] {
+export function judgeAuth({ notes }: Observed): readonly PropertyReport[] {
   const about = (topic: string): readonly { readonly data: unknown; readonly ns: number }[] =>
     notes.filter((note) => note.topic === topic);
   const changes = about('change').map(({ data }) => data as PermissionChange);
@@ -251,18 +254,25 @@ export function judgeAuth({ notes }: Observed): readonly ScenarioCheck[] {
     .map(({ data, ns: atNs }) => {
       const { user, kind } = data as { readonly user: string; readonly kind: string };
       return {
-        sentence: `${user} was granted a ${kind.replaceAll('_', ' ')} that only root may ask for`,
+        ...msg(
+          'workload/root-only-request-allowed',
+          '{user} was granted a {request} that only root may ask for',
+          { user, request: kind.replaceAll('_', ' ') },
+        ),
         atNs,
       };
     });
   return [
     {
-      name: 'permissions hold',
+      id: 'auth/permissions-enforced',
       guarantee:
         'Nobody reads or writes what his role did not allow at any moment of the attempt, nor is refused what it allowed all the time (etcd, role-based access control).',
-      detail: `${attempts.length} attempts, ${changes.length / 2} changes`,
+      detail: msg('workload/auth-attempts', '{attempts} attempts, {changes} changes', {
+        attempts: attempts.length,
+        changes: changes.length / 2,
+      }),
       violations: [
-        ...found.map(({ sentence, involved }) => ({ sentence, atNs: made[involved[0] ?? 0]?.ns ?? 0 })),
+        ...found.map((each) => ({ ...summaryOf(each), atNs: made[each.involved[0] ?? 0]?.ns ?? 0 })),
         ...overreaches,
       ],
     },

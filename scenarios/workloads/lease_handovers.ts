@@ -4,8 +4,10 @@
  */
 import { bytes, prefixRange } from '../../core/client/keys.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
+import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { msg } from '../../sim/base/message.ts';
+import type { PropertyReport } from '../../sim/trace/violation.ts';
 
 /** A story lets leaders change at most this often; strikes may add to that. */
 export const handOverMs = 6000;
@@ -132,16 +134,21 @@ export function* letOneEnd(client: WorkloadClient, name: string, ttlSeconds: num
   if (held !== null) yield* waitForEnd(client, held);
 }
 
-export function judgeHandOvers({ notes }: Observed): readonly ScenarioCheck[] {
+export function judgeHandOvers({ notes }: Observed): readonly PropertyReport[] {
   const outlived = notes.filter(({ topic }) => topic === 'outlived');
   return [
     {
-      name: 'no lease is immortal',
+      id: 'lease/holder-sees-expiry',
       guarantee:
         'With checkpoints, a lease that nobody renews ends although leaders change: each change costs at most a checkpoint interval and an election (etcd, lease checkpoints).',
-      detail: `${notes.filter(({ topic }) => topic === 'ended').length} leases ended`,
+      detail: msg('workload/leases-ended', '{count} leases ended', {
+        count: notes.filter(({ topic }) => topic === 'ended').length,
+      }),
       violations: outlived.map(({ client, data, ns }) => ({
-        sentence: `c${client}: there for too long: ${JSON.stringify(data)}`,
+        ...msg('workload/lease-outlived', 'c{client}: there for too long: {data}', {
+          client,
+          data: JSON.stringify(data),
+        }),
         atNs: ns,
       })),
     },

@@ -6,8 +6,10 @@ import type { LeaseKeeper } from '../../core/client/api.ts';
 import { bytes } from '../../core/client/keys.ts';
 import type { LeaseId } from '../../core/store/mvcc/revision.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
+import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { msg } from '../../sim/base/message.ts';
+import type { PropertyReport } from '../../sim/trace/violation.ts';
 
 interface Held {
   readonly key: string;
@@ -98,28 +100,32 @@ function* letGo(client: WorkloadClient, { key, lease, ttl }: Held): Script {
   }
 }
 
-export function judgeLeases({ notes }: Observed): readonly ScenarioCheck[] {
-  const about = (topic: string): readonly { readonly sentence: string; readonly atNs: number }[] =>
+export function judgeLeases({ notes }: Observed): readonly PropertyReport[] {
+  const about = (topic: string): PropertyReport['violations'] =>
     notes
       .filter((note) => note.topic === topic)
       .map(({ client, data, ns }) => ({
-        sentence: `c${client}: ${topic}: ${JSON.stringify(data)}`,
+        ...msg('workload/wrong-lease-lifetime', 'c{client}: {topic}: {data}', {
+          client,
+          topic,
+          data: JSON.stringify(data),
+        }),
         atNs: ns,
       }));
   const gone = about('gone').length;
   return [
     {
-      name: 'no lease ends early',
+      id: 'lease/holder-keeps-lease',
       guarantee:
         'As long as a lease was renewed within its time to live, its keys are there (etcd API, Lease).',
-      detail: `${gone} leases were held`,
+      detail: msg('workload/leases-held', '{count} leases were held', { count: gone }),
       violations: about('vanished'),
     },
     {
-      name: 'no lease is immortal',
+      id: 'lease/holder-sees-expiry',
       guarantee:
         'When nobody renews it any more and nobody is elected any more, a lease ends (etcd API, Lease).',
-      detail: `${gone} leases ended`,
+      detail: msg('workload/leases-ended', '{count} leases ended', { count: gone }),
       violations: about('immortal'),
     },
   ];

@@ -5,10 +5,12 @@ import type { RequestOp } from '../../core/api/kv.ts';
 import { bytes, prefixRange, text } from '../../core/client/keys.ts';
 import type { KeyValue, LeaseId } from '../../core/store/mvcc/revision.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
+import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { counted } from './recipes.ts';
 import { pickWeighted, Traffic, trafficDefaults, type TrafficOptions, type Weights } from './traffic.ts';
+import { msg } from '../../sim/base/message.ts';
+import type { PropertyReport } from '../../sim/trace/violation.ts';
+import { counted } from '../../sim/checkers/history/messages.ts';
 
 type MultiKeyChoice = 'write' | 'read' | 'list' | 'exchange' | 'nested';
 
@@ -162,19 +164,28 @@ class MultiKeyTxns extends Traffic {
   }
 }
 
-export function judgeMultiKeyTxns({ notes }: Observed): readonly ScenarioCheck[] {
+export function judgeMultiKeyTxns({ notes }: Observed): readonly PropertyReport[] {
   const reads = notes.filter(({ topic }) => topic === 'groups-read').length * readsPerNote;
   const mixed = notes.filter(({ topic }) => topic === 'mixed-group');
   return [
     {
-      name: 'what is written together is read together',
+      id: 'etcd/txn-atomicity',
       guarantee:
         'All changes of a txn are seen by everybody, or none of them, also those of nested txns (etcd, API guarantees: atomicity).',
-      detail: `more than ${counted(reads, 'read')} of whole groups`,
+      detail: msg('workload/group-reads', 'more than {reads} of whole groups', {
+        reads: counted(reads, 'read'),
+      }),
       violations: mixed.map(({ client, ns, data }) => {
         const { group, values } = data as MixedGroup;
         const told = values.map((value) => (value === '' ? 'nothing' : value)).join(', ');
-        return { sentence: `c${client} read parts of several writes in group ${group}: ${told}`, atNs: ns };
+        return {
+          ...msg(
+            'workload/torn-group-read',
+            'c{client} read parts of several writes in group {group}: {values}',
+            { client, group, values: told },
+          ),
+          atNs: ns,
+        };
       }),
     },
   ];

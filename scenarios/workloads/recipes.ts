@@ -3,11 +3,15 @@
  * and the troubles that all of them are put through.
  */
 import type { EtcdClient, Outcome, Task } from '../../core/client/api.ts';
-import type { RecipeViolation } from '../../sim/checkers/recipes/recipe.ts';
-import type { Scenario, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import { type Story, usualDisk } from '../../sim/faults/story.ts';
-import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
+import type { RecipeViolation } from '../../sim/checkers/objects/recipe_form.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { EtcdScenario, EtcdNemesis } from '../../sim/services/etcd/service.ts';
+import { usualDisk } from '../../sim/faults/nemesis.ts';
+import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { msg, type StructuredMessage } from '../../sim/base/message.ts';
+import type { Property, PropertyReport } from '../../sim/trace/violation.ts';
+import { summaryOf } from '../../sim/checkers/history/messages.ts';
 
 /** What a client wrote down. */
 export interface Noted<Data> {
@@ -40,21 +44,16 @@ export class Topic<Data> {
 
 /** A check from what a checker found; `nsOf` tells when the thing at a position of the checker's input was. */
 export function checkOf(
-  promise: Pick<ScenarioCheck, 'name' | 'guarantee'>,
-  detail: string,
+  promise: Property,
+  detail: StructuredMessage,
   found: readonly RecipeViolation[],
   nsOf: (position: number) => number,
-): ScenarioCheck {
-  const violations = found.map(({ sentence, involved }) => ({
-    sentence,
-    atNs: Math.max(0, ...involved.map(nsOf)),
+): PropertyReport {
+  const violations = found.map((each) => ({
+    ...summaryOf(each),
+    atNs: Math.max(0, ...each.involved.map(nsOf)),
   }));
   return { ...promise, detail, violations };
-}
-
-/** "3 holds". */
-export function counted(count: number, thing: string): string {
-  return `${count} ${thing}${count === 1 ? '' : 's'}`;
 }
 
 export function nameOf({ client }: { readonly client: number }): string {
@@ -67,12 +66,14 @@ const watching = new Topic<{ readonly read: number; readonly from: number }>('re
  * The story of a recipe that reads, and then waits for a change. If its watch begins later than behind what it has read, it sleeps through what
  * happened between. The gap is a millisecond and the sleeper only seems slow, so it is the gap that is asked about.
  */
-export function withoutGaps(scenario: Scenario & Required<Pick<Scenario, 'workload' | 'judge'>>): Scenario {
+export function withoutGaps(
+  scenario: EtcdScenario & Required<Pick<EtcdScenario, 'workload' | 'check'>>,
+): EtcdScenario {
   return {
     ...scenario,
     workload: (client) =>
       scenario.workload(Object.assign(Object.create(client) as WorkloadClient, { etcd: noting(client) })),
-    judge: (observed) => [...scenario.judge(observed), judgeGaps(observed)],
+    check: (observed) => [scenario.check(observed), judgeGaps(observed)].flat(),
   };
 }
 
@@ -98,36 +99,40 @@ function noting(client: WorkloadClient): EtcdClient {
   };
 }
 
-function judgeGaps(observed: Observed): ScenarioCheck {
+function judgeGaps(observed: Observed): PropertyReport {
   const waits = watching.of(observed);
   return {
-    name: 'waiters miss nothing',
+    id: 'recipe/no-watch-gap',
     guarantee: 'who reads and then waits, watches from the revision after the read (etcd: waitDelete)',
-    detail: `${waits.length} watches`,
+    detail: msg('workload/watches', '{count} watches', { count: waits.length }),
     violations: waits
       .filter(({ data: { read, from } }) => from === 0 || from > read + 1)
       .map((wait) => ({
-        sentence: `${nameOf(wait)} has read revision ${wait.data.read}, and does not watch from the next`,
+        ...msg(
+          'workload/watch-gap',
+          '{client} has read revision {revision}, and does not watch from the next',
+          { client: nameOf(wait), revision: wait.data.read },
+        ),
         atNs: wait.ns,
       })),
   };
 }
 
-type Trouble = (story: Story) => Script;
+type Trouble = (story: EtcdNemesis) => Script;
 
-function someClient(story: Story): number {
+function someClient(story: EtcdNemesis): number {
   return 1 + story.random.below(story.clientCount);
 }
 
 /** A client without the cluster, often for longer than its lease. */
-function* clientCutOff(story: Story): Script {
+function* clientCutOff(story: EtcdNemesis): Script {
   story.cutOffClient(someClient(story));
   yield* story.sleepBetween(300, 6000);
   story.heal();
 }
 
 /** A client that reaches only the old leader, which reaches nobody else. */
-function* clientWithOldLeader(story: Story): Script {
+function* clientWithOldLeader(story: EtcdNemesis): Script {
   const leader = story.leader();
   if (leader === 0) return;
   story.isolate(leader);
@@ -136,7 +141,7 @@ function* clientWithOldLeader(story: Story): Script {
   story.heal();
 }
 
-function* leaderIsolated(story: Story): Script {
+function* leaderIsolated(story: EtcdNemesis): Script {
   const leader = story.leader();
   if (leader === 0) return;
   story.isolate(leader);
@@ -144,26 +149,26 @@ function* leaderIsolated(story: Story): Script {
   story.heal();
 }
 
-function* oneWay(story: Story): Script {
+function* oneWay(story: EtcdNemesis): Script {
   const side = story.some(1);
   story.cutOneWay(side, story.others(...side));
   yield* story.sleepBetween(300, 3000);
   story.heal();
 }
 
-function* noMajority(story: Story): Script {
+function* noMajority(story: EtcdNemesis): Script {
   const victims = story.some(story.majority);
   for (const member of victims) story.crash(member);
   yield* story.sleepBetween(100, 2500);
   for (const member of victims) story.restart(member);
 }
 
-function* leaderBounced(story: Story): Script {
+function* leaderBounced(story: EtcdNemesis): Script {
   const leader = story.leader();
   if (leader !== 0) yield* story.bounce(leader, story.random.between(50, 2500));
 }
 
-function* leaderPaused(story: Story): Script {
+function* leaderPaused(story: EtcdNemesis): Script {
   const leader = story.leader();
   if (leader === 0) return;
   story.pause(leader);
@@ -171,7 +176,7 @@ function* leaderPaused(story: Story): Script {
   story.resume(leader);
 }
 
-function* slowDisks(story: Story): Script {
+function* slowDisks(story: EtcdNemesis): Script {
   const syncMeanMs = story.random.between(20, 300);
   const victims = story.some(story.random.between(1, story.members.length));
   for (const member of victims) story.slowDisk(member, { syncMinMs: 5, syncMeanMs });
@@ -179,14 +184,14 @@ function* slowDisks(story: Story): Script {
   for (const member of victims) story.slowDisk(member, usualDisk);
 }
 
-function* lossyLinks(story: Story): Script {
+function* lossyLinks(story: EtcdNemesis): Script {
   story.links({ lossPer10k: story.random.below(2000), delayMeanMs: story.random.between(1, 40) });
   yield* story.sleepBetween(500, 3000);
   story.links({});
 }
 
 /** Now and then what is asked is done, and no client hears of it: each has to find out what it has done before. */
-function* answersLost(story: Story): Script {
+function* answersLost(story: EtcdNemesis): Script {
   for (let left = 10; left > 0; left--) {
     story.cutOneWay(story.members, story.clientEndpoints);
     yield* story.sleepBetween(5, 60);
@@ -196,7 +201,7 @@ function* answersLost(story: Story): Script {
 }
 
 /** What was asked of one member arrives when clients have given it up, and have done it elsewhere. */
-function* requestsLate(story: Story): Script {
+function* requestsLate(story: EtcdNemesis): Script {
   const slow = story.some(1);
   story.hold(story.clientEndpoints, slow);
   yield* story.sleepBetween(1000, 4000);
@@ -219,7 +224,7 @@ const troubles: readonly Trouble[] = [
 ];
 
 /** What recipes have to live with: one trouble after the other, each over before the next. */
-export function* recipeTroubles(story: Story): Script {
+export function* recipeTroubles(story: EtcdNemesis): Script {
   yield* story.untilLeader();
   for (;;) {
     yield* story.sleepBetween(200, 2500);

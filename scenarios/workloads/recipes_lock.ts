@@ -14,9 +14,12 @@ import {
   type Use,
 } from '../../sim/services/etcd/checkers/recipes/exclusion.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
+import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, counted, Topic } from './recipes.ts';
+import { checkOf, Topic } from './recipes.ts';
+import { msg } from '../../sim/base/message.ts';
+import type { PropertyReport } from '../../sim/trace/violation.ts';
+import { counted } from '../../sim/checkers/history/messages.ts';
 
 const ttlSeconds = 2;
 const lockName = bytes('lock');
@@ -126,7 +129,7 @@ export function exclusionOf(observed: Observed): ExclusionReport & { readonly re
   return { ...checkExclusion(holdsOf(observed), uses), refused };
 }
 
-export function judgeLock(observed: Observed): ScenarioCheck[] {
+export function judgeLock(observed: Observed): PropertyReport[] {
   const holds = holdsOf(observed);
   const uses = used.of(observed);
   const { violations, overlaps, refused } = exclusionOf(observed);
@@ -138,21 +141,27 @@ export function judgeLock(observed: Observed): ScenarioCheck[] {
   return [
     checkOf(
       {
-        name: 'one holder at a time',
+        id: 'lock/single-holder',
         guarantee:
           'tokens are unique and grow from holder to holder, and while a holder’s session is certainly alive nobody else gets the lock (etcd: concurrency.Mutex)',
       },
-      `${counted(holds.length, 'hold')}, ${overlaps} of them overlapping after a lease had ended`,
+      msg('workload/lock-holds', '{holds}, {overlaps} of them overlapping after a lease had ended', {
+        holds: counted(holds.length, 'hold'),
+        overlaps,
+      }),
       [...tokens, ...sole],
       (position) => holds[position]?.returnNs ?? 0,
     ),
     checkOf(
       {
-        name: 'the fence refuses stale holders',
+        id: 'lock/fencing',
         guarantee:
           'what the lock protects accepts no token lower than one it has accepted (Kleppmann 2016: fencing tokens)',
       },
-      `${counted(uses.length, 'write')}, ${refused} refused`,
+      msg('workload/fenced-writes', '{writes}, {refused} refused', {
+        writes: counted(uses.length, 'write'),
+        refused,
+      }),
       fencing,
       (position) => uses[position]?.ns ?? 0,
     ),

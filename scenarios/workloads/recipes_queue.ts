@@ -5,11 +5,14 @@
 import type { EtcdClient } from '../../core/client/api.ts';
 import { bytes, text } from '../../core/client/keys.ts';
 import { PriorityQueue, Queue } from '../../core/client/recipes/queue.ts';
-import { checkPriorities, checkQueue, type PriorityOperation } from '../../sim/checkers/recipes/queues.ts';
+import { checkPriorities, checkQueue, type PriorityOperation } from '../../sim/checkers/objects/queues.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
+import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
-import { checkOf, counted, type Noted, Topic } from './recipes.ts';
+import { checkOf, type Noted, Topic } from './recipes.ts';
+import { msg } from '../../sim/base/message.ts';
+import type { PropertyReport } from '../../sim/trace/violation.ts';
+import { counted } from '../../sim/checkers/history/messages.ts';
 
 /** Either queue, as the workload uses it. */
 interface AnyQueue extends Pick<Queue, 'dequeue' | 'acknowledge'> {
@@ -118,7 +121,7 @@ export function queueFacts(observed: Observed): { readonly toldAgain: number; re
 const onceGuarantee =
   'what was put in is taken once, and in the end nothing is left (etcd: recipe.Queue, with claims)';
 
-function judgeTaking(observed: Observed, isFifo: boolean): ScenarioCheck {
+function judgeTaking(observed: Observed, isFifo: boolean): PropertyReport {
   const operations = queueOperations(observed);
   const { toldAgain, taken } = queueFacts(observed);
   // A client that is alone has nobody who takes what it puts in.
@@ -128,25 +131,29 @@ function judgeTaking(observed: Observed, isFifo: boolean): ScenarioCheck {
   );
   return checkOf(
     isFifo
-      ? { name: 'a queue', guarantee: `${onceGuarantee}, first in, first out` }
-      : { name: 'a queue takes all once', guarantee: onceGuarantee },
-    `${counted(operations.length - taken, 'item')} put in, ${taken} taken, ${toldAgain} told again after a crash`,
+      ? { id: 'queue/fifo', guarantee: `${onceGuarantee}, first in, first out` }
+      : { id: 'queue/exactly-once', guarantee: onceGuarantee },
+    msg('workload/queue-items', '{items} put in, {taken} taken, {redelivered} told again after a crash', {
+      items: counted(operations.length - taken, 'item'),
+      taken,
+      redelivered: toldAgain,
+    }),
     found,
     (position) => operations[position]?.returnNs ?? operations[position]?.callNs ?? 0,
   );
 }
 
-export function judgeQueue(observed: Observed): ScenarioCheck[] {
+export function judgeQueue(observed: Observed): PropertyReport[] {
   return [judgeTaking(observed, true)];
 }
 
-export function judgePriorityQueue(observed: Observed): ScenarioCheck[] {
+export function judgePriorityQueue(observed: Observed): PropertyReport[] {
   const operations = queueOperations(observed);
   return [
     judgeTaking(observed, false),
     checkOf(
       {
-        name: 'the most urgent first',
+        id: 'queue/priority-order',
         guarantee:
           'nothing is taken while something more urgent is in the queue all the time (etcd: recipe.PriorityQueue)',
       },

@@ -1,7 +1,9 @@
 /** A database that is full (etcd: NOSPACE): what writers hear, and the last thing that a person does after making room. */
 import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
+import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { msg } from '../../sim/base/message.ts';
+import type { PropertyReport } from '../../sim/trace/violation.ts';
 
 export const noSpace = 'etcdserver: mvcc: database space exceeded';
 
@@ -18,16 +20,19 @@ export function* disarmAlarms({ etcd }: WorkloadClient): Script {
 const refusalsUnalarmedMax = 100;
 
 /** By the notes `full`, of a writer who was refused, and `alarm`, of who saw one. */
-export function judgeAlarms({ notes }: Observed): readonly ScenarioCheck[] {
+export function judgeAlarms({ notes }: Observed): readonly PropertyReport[] {
   const refusals = notes.filter(({ topic }) => topic === 'full');
   const late = notes.some(({ topic }) => topic === 'alarm') ? undefined : refusals[refusalsUnalarmedMax];
-  const sentence = 'writes are refused for want of space, and no alarm says so';
+  const summary = msg(
+    'workload/missing-space-alarm',
+    'writes are refused for want of space, and no alarm says so',
+  );
   return [
     {
-      name: 'a full database raises its alarm',
+      id: 'etcd/space-alarm',
       guarantee: 'A member that has no room for a write raises NOSPACE for all (etcd: space quota).',
-      detail: `${refusals.length} refusals`,
-      violations: late === undefined ? [] : [{ sentence, atNs: late.ns }],
+      detail: msg('workload/refusals', '{count} refusals', { count: refusals.length }),
+      violations: late === undefined ? [] : [{ ...summary, atNs: late.ns }],
     },
   ];
 }

@@ -5,7 +5,8 @@
 import { assert } from '../../core/base/assert.ts';
 import type { EtcdClient } from '../../core/client/api.ts';
 import { nsPerMs } from '../../core/limits.ts';
-import type { SometimesGoal, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import type { Goal } from '../../sim/run/scenario.ts';
 import type { RandomStream } from '../../sim/world/random.ts';
 import type { Script } from '../../sim/world/script.ts';
 
@@ -228,6 +229,6 @@ export function roles(counted: readonly Role[], rest: Workload): Workload {
 }
 
 /** A goal that is reached when a client has noted something under this topic. */
-export function noted(goal: string, topic: string): SometimesGoal {
-  return { goal, when: (_, { notes }) => notes.some((note) => note.topic === topic) };
+export function noted(goal: string, topic: string): Goal {
+  return { goal, when: ({ notes }) => notes.some((note) => note.topic === topic) };
 }

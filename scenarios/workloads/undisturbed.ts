@@ -4,9 +4,11 @@
  */
 import { nsPerMs } from '../../core/limits.ts';
 import type { CallResult, Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
+import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { type RegistersOptions, registers } from './registers.ts';
+import { msg, type StructuredMessage } from '../../sim/base/message.ts';
+import type { PropertyReport } from '../../sim/trace/violation.ts';
 
 /** Ten times what a call takes on the usual disks and links. */
 const waitMsMax = 300;
@@ -17,38 +19,61 @@ export function undisturbed(options: RegistersOptions): Workload {
   return (client) => {
     // Before there is a leader, calls wait or fail, whoever else is there.
     let isServed = false;
-    function* timed<Value>(what: string, call: Script<CallResult<Value>>): Script<CallResult<Value>> {
+    function* timed<Value>(
+      kind: string,
+      key: string,
+      call: Script<CallResult<Value>>,
+    ): Script<CallResult<Value>> {
       const callNs = yield* client.etcd.now();
       const result = yield* call;
       const waitedMs = Math.round(((yield* client.etcd.now()) - callNs) / nsPerMs);
       if (isServed && (result.status !== 'ok' || waitedMs > waitMsMax))
-        client.note(
-          'disturbed',
-          `${what} ${result.status === 'ok' ? 'took' : `was answered "${result.message}" after`} ${waitedMs} ms`,
-        );
+        client.note('disturbed', {
+          kind,
+          key,
+          waitedMs,
+          error: result.status === 'ok' ? null : result.message,
+        } satisfies Disturbance);
       isServed ||= result.status === 'ok';
       return result;
     }
     const calls: KeyCalls = {
-      get: (key) => timed(`a read of ${key}`, client.get(key)),
-      put: (key, value) => timed(`a write of ${key}`, client.put(key, value)),
-      delete: (key) => timed(`a delete of ${key}`, client.delete(key)),
+      get: (key) => timed('read', key, client.get(key)),
+      put: (key, value) => timed('write', key, client.put(key, value)),
+      delete: (key) => timed('delete', key, client.delete(key)),
       compareAndSwap: (key, expected, value) =>
-        timed(`a swap of ${key}`, client.compareAndSwap(key, expected, value)),
+        timed('swap', key, client.compareAndSwap(key, expected, value)),
     };
     return registers(options)(Object.assign(Object.create(client) as WorkloadClient, calls));
   };
 }
 
-export function judgeUndisturbed({ notes }: Observed): readonly ScenarioCheck[] {
+/** A call that was slow or failed. */
+interface Disturbance {
+  readonly kind: string;
+  readonly key: string;
+  readonly waitedMs: number;
+  readonly error: string | null;
+}
+
+function describeDisturbance(client: number, { error, ...call }: Disturbance): StructuredMessage {
+  return error === null
+    ? msg('workload/call-delayed', 'c{client}: a {kind} of {key} took {waitedMs} ms', { client, ...call })
+    : msg('workload/call-failed', 'c{client}: a {kind} of {key} was answered "{error}" after {waitedMs} ms', {
+        client,
+        error,
+        ...call,
+      });
+}
+
+export function judgeUndisturbed({ notes }: Observed): readonly PropertyReport[] {
   const found = notes.filter(({ topic }) => topic === 'disturbed');
   return [
     {
-      name: 'nobody else notices',
+      id: 'etcd/client-isolation',
       guarantee: `Whatever other clients do, a call is answered, and within ${waitMsMax} ms.`,
-      detail: '',
       violations: found.map(({ client, data, ns }) => ({
-        sentence: `c${client}: ${String(data)}`,
+        ...describeDisturbance(client, data as Disturbance),
         atNs: ns,
       })),
     },

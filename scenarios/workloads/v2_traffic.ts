@@ -4,9 +4,12 @@
 import type { V2Operation, V2Request } from '../../sim/services/etcd/checkers/v2/operation.ts';
 import { checkV2, v2Guarantee } from '../../sim/services/etcd/checkers/v2/store.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
+import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { pickWeighted, type Weights } from './traffic.ts';
+import { msg } from '../../sim/base/message.ts';
+import type { PropertyReport } from '../../sim/trace/violation.ts';
+import { summaryOf } from '../../sim/checkers/history/messages.ts';
 
 export interface V2TrafficOptions {
   /** Members that run programs: each client asks another one from time to time. */
@@ -95,17 +98,28 @@ interface Invocation extends Pick<V2Operation, 'id' | 'input' | 'callNs' | 'call
 interface Returned extends Pick<V2Operation, 'id' | 'outcome' | 'returnNs' | 'returnSequence'> {}
 
 /** All answers must be those of one order. What nobody was told of may have happened at any time after it was asked for. */
-export function judgeV2({ notes }: Observed): readonly ScenarioCheck[] {
+export function judgeV2({ notes }: Observed): readonly PropertyReport[] {
   const history = historyOf(notes);
   let { length } = history;
   for (let halvings = 0; halvings <= halvingsMax; halvings++, length >>= 1) {
     const { violations, verdict } = checkV2(firstOf(history, length), { stepsMax });
     if (verdict === 'unknown') continue;
     const atNs = history[length - 1]?.callNs ?? 0;
-    const detail = `${length} of ${history.length} operations`;
-    return [{ ...v2Guarantee, detail, violations: violations.map(({ sentence }) => ({ sentence, atNs })) }];
+    const detail = msg('workload/operations-checked', '{checked} of {total} operations', {
+      checked: length,
+      total: history.length,
+    });
+    return [{ ...v2Guarantee, detail, violations: violations.map((each) => ({ ...summaryOf(each), atNs })) }];
   }
-  return [{ ...v2Guarantee, detail: `none of ${history.length} operations could be judged`, violations: [] }];
+  return [
+    {
+      ...v2Guarantee,
+      detail: msg('workload/no-operations-checked', 'none of {total} operations could be judged', {
+        total: history.length,
+      }),
+      violations: [],
+    },
+  ];
 }
 
 /** In the order of their calls. */

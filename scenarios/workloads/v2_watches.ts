@@ -8,9 +8,12 @@ import { v2Guarantee } from '../../sim/services/etcd/checkers/v2/store.ts';
 import { checkV2History, type V2HistoryReport } from '../../sim/services/etcd/checkers/v2/watches.ts';
 import type { Workload, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import { type OpenV2Watch, type V2WatchAsked, v2WatchTopics } from '../../sim/services/etcd/v2.ts';
-import type { Observed, ScenarioCheck } from '../../sim/run/scenario.ts';
+import type { Observed } from '../../sim/run/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { firstOf, halvingsMax, historyOf } from './v2_traffic.ts';
+import { msg } from '../../sim/base/message.ts';
+import type { PropertyReport } from '../../sim/trace/violation.ts';
+import { summaryOf } from '../../sim/checkers/history/messages.ts';
 
 export interface V2WatcherOptions {
   /** Members that run programs. */
@@ -118,19 +121,22 @@ const usualStepsMax = 30_000;
 export function judgeV2Watches(
   { notes }: Pick<Observed, 'notes'>,
   stepsMax = usualStepsMax,
-): readonly ScenarioCheck[] {
+): readonly PropertyReport[] {
   const operations = historyOf(notes);
   const watches = watchesOf(notes);
   const settled = settledIndex(notes, operations, watches);
   const whole = checkV2History({ operations, watches }, { stepsMax, settled });
   let events = 0;
   for (const watch of watches) events += watch.events.length;
-  const heard = (Object.keys(v2WatchGuarantees) as V2WatchGuarantee[]).map((guarantee): ScenarioCheck => {
+  const heard = (Object.keys(v2WatchGuarantees) as V2WatchGuarantee[]).map((guarantee): PropertyReport => {
     const violations = whole.violations.filter((each) => each.guarantee === guarantee);
     return {
       ...v2WatchGuarantees[guarantee],
-      detail: `${events} events of ${watches.length} watches`,
-      violations: violations.map(({ sentence, atNs }) => ({ sentence, atNs })),
+      detail: msg('workload/watch-events', '{events} events of {watches} watches', {
+        events,
+        watches: watches.length,
+      }),
+      violations: violations.map((each) => ({ ...summaryOf(each), atNs: each.atNs })),
     };
   });
   return [storeCheck(operations, watches, whole, stepsMax), ...heard];
@@ -141,7 +147,7 @@ function storeCheck(
   watches: readonly V2Watch[],
   whole: V2HistoryReport,
   stepsMax: number,
-): ScenarioCheck {
+): PropertyReport {
   let { store } = whole;
   let { length } = operations;
   for (let halvings = 0; halvings < halvingsMax && store.verdict === 'unknown'; halvings++) {
@@ -153,14 +159,19 @@ function storeCheck(
   if (store.verdict === 'unknown') {
     return {
       ...v2Guarantee,
-      detail: `none of ${operations.length} operations could be judged`,
+      detail: msg('workload/no-operations-checked', 'none of {total} operations could be judged', {
+        total: operations.length,
+      }),
       violations: [],
     };
   }
   return {
     ...v2Guarantee,
-    detail: `${length} of ${operations.length} operations`,
-    violations: store.violations.map(({ sentence, atNs }) => ({ sentence, atNs })),
+    detail: msg('workload/operations-checked', '{checked} of {total} operations', {
+      checked: length,
+      total: operations.length,
+    }),
+    violations: store.violations.map((each) => ({ ...summaryOf(each), atNs: each.atNs })),
   };
 }
 

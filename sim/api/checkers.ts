@@ -21,7 +21,9 @@ export {
   type LinearizabilityReport,
 } from '../checkers/linearizability/check.ts';
 export { anyOf, type Budget, impossible, type Model } from '../checkers/linearizability/model.ts';
-export { milliseconds } from '../checkers/linearizability/report.ts';
+export type { MessageField, StructuredMessage } from '../base/message.ts';
+export type { Property, Violation } from '../trace/violation.ts';
+export { virtualTime } from '../checkers/linearizability/report.ts';
 export {
   bagModel,
   bankModel,
@@ -35,11 +37,7 @@ export {
   setModel,
   stackModel,
 } from '../checkers/objects/models.ts';
-export {
-  judgeTransactions,
-  pictureSvg,
-  type TransactionReport,
-} from '../checkers/transactions/levels.ts';
+export { judgeTransactions, pictureSvg, type TransactionReport } from '../checkers/transactions/levels.ts';
 export type { KeyOrder } from '../checkers/transactions/versions.ts';
 
 const usualStepsMax = 10_000_000;

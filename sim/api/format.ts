@@ -4,7 +4,7 @@
  */
 import { printable } from '../../core/base/bytes.ts';
 import { colourCode, rewriteLine } from '../../core/serve/host/printing.ts';
-import { inSeconds } from '../trace/moment_text.ts';
+import type { Violation } from '../trace/violation.ts';
 
 /** With a comma before every three digits: `12,345`. */
 export function grouped(value: number): string {
@@ -36,7 +36,7 @@ export function styleFor(stream: { readonly isTTY?: boolean }): Style {
 export function wrapped(text: string, indent: string, width = 100): string {
   const lines: string[] = [];
   let line = '';
-  for (const word of printable(inSeconds(text)).split(' ')) {
+  for (const word of printable(text).split(' ')) {
     if (line.length > 0 && indent.length + line.length + 1 + word.length > width) {
       lines.push(line);
       line = word;
@@ -55,6 +55,16 @@ export function leftText(ms: number): string {
   const minutes = Math.floor(whole / 60);
   if (minutes < 60) return `${minutes} min ${whole % 60} s`;
   return `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
+}
+
+/** `two leaders in term 4 (election.ts:12)` */
+export function locatedMessage({ message, location }: Pick<Violation, 'message' | 'location'>): string {
+  return location === undefined ? message : `${message} (${location.file}:${location.line})`;
+}
+
+/** The same after the property's id. */
+export function violationText(violation: Pick<Violation, 'id' | 'message' | 'location'>): string {
+  return `${violation.id}: ${locatedMessage(violation)}`;
 }
 
 export function escapedHtml(text: string): string {

@@ -26,19 +26,17 @@ import {
   withFinalReads,
   type OnProgress,
 } from '../checkers/history/jepsen.ts';
-import { isJsonLines, parseJsonLines, type Pieces, readJsonLines } from '../services/etcd/checkers/history/json_lines.ts';
+import {
+  isJsonLines,
+  parseJsonLines,
+  type Pieces,
+  readJsonLines,
+} from '../services/etcd/checkers/history/json_lines.ts';
 import type { ObjectOperation, Transaction } from '../checkers/history/operation.ts';
-import { toKvOperation } from '../checkers/history/registers.ts';
 import type { CheckOptions, LinearizabilityReport } from '../checkers/linearizability/check.ts';
 import { checkLinearizability } from '../checkers/linearizability/keys.ts';
 import type { Budget } from '../checkers/linearizability/model.ts';
-import {
-  countText,
-  type HistoryCheck,
-  type HistoryViolation,
-  lineOfLog,
-  plural,
-} from '../checkers/linearizability/report.ts';
+import { type HistoryCheck, lineOfLog } from '../checkers/linearizability/report.ts';
 import { checkTextStore } from '../checkers/linearizability/texts.ts';
 import { type JudgeObject, objects } from '../checkers/objects/models.ts';
 import { barrierRecipes } from '../services/etcd/checkers/recipes/barriers.ts';
@@ -47,8 +45,8 @@ import { ownerRecipes } from '../services/etcd/checkers/recipes/exclusion.ts';
 import { followerRecipes } from '../services/etcd/checkers/recipes/followers.ts';
 import { membershipRecipes } from '../services/etcd/checkers/recipes/membership.ts';
 import { permissionRecipes } from '../services/etcd/checkers/recipes/permissions.ts';
-import { queueRecipes } from '../checkers/recipes/queues.ts';
-import type { FormHistory, RecipeForm } from '../checkers/recipes/recipe.ts';
+import { queueRecipes } from '../checkers/objects/queues.ts';
+import type { FormHistory, RecipeForm } from '../checkers/objects/recipe_form.ts';
 import { transactionRecipes } from '../services/etcd/checkers/recipes/transactions.ts';
 import { checkSessions, sessionGuarantees } from '../services/etcd/checkers/sessions.ts';
 import { PackedHistory } from '../services/etcd/checkers/store/packed_history.ts';
@@ -56,6 +54,10 @@ import { checkWholeStore } from '../services/etcd/checkers/store/without_revisio
 import { checkLevel, levelNames, type Picture } from '../checkers/transactions/levels.ts';
 import type { KeyOrder } from '../checkers/transactions/versions.ts';
 import { v2Recipes } from '../services/etcd/checkers/v2/form.ts';
+import type { StructuredMessage } from '../base/message.ts';
+import type { Violation } from '../trace/violation.ts';
+import { countText, counted, summaryOf, withRemark } from '../checkers/history/messages.ts';
+import { toKvOperation } from '../services/etcd/checkers/history/register_conversion.ts';
 
 /**
  * In the order in which the command line names them. The records stand in the chapters, each beside its checker: a new recipe is one more in a
@@ -167,10 +169,9 @@ export interface Judgement {
 }
 
 /** What every check can say of a violation; `data` is its explanation for programs. */
-interface JudgedViolation {
-  readonly check: string;
-  readonly sentence: string;
-  readonly lines: readonly string[];
+interface JudgedViolation extends StructuredMessage {
+  readonly id: string;
+  readonly details: readonly StructuredMessage[];
   readonly data: unknown;
   /** The first is the one that has no place. */
   readonly operations?: readonly number[];
@@ -197,8 +198,8 @@ export function judgeRecorded(recorded: Recorded, options: JudgeOptions): Judgem
   const judgement = judgeByForm(recorded, options);
   const violations = judgement.violations.map((each) => ({
     ...each,
-    sentence: readable(each.sentence),
-    lines: each.lines.map(readable),
+    ...readable(each),
+    details: each.details.map(readable),
   }));
   return { ...judgement, violations };
 }
@@ -214,9 +215,14 @@ function isEmpty(recorded: Recorded): boolean {
 /** Characters of a sentence that anybody would read: values may be as long as a file. */
 const sentenceMax = 2000;
 
-function readable(text: string): string {
-  if (text.length <= sentenceMax) return text;
-  return `${text.slice(0, sentenceMax)}... (${countText(text.length)} characters)`;
+/** Truncates the rendered text. The id and the fields stay complete. */
+function readable(full: StructuredMessage): StructuredMessage {
+  const { message } = full;
+  if (message.length <= sentenceMax) return full;
+  return {
+    ...full,
+    message: `${message.slice(0, sentenceMax)}... (${countText(message.length)} characters)`,
+  };
 }
 
 function judgeByForm(recorded: Recorded, options: JudgeOptions): Judgement {
@@ -302,13 +308,18 @@ function judgeRegisters(jepsen: JepsenHistory, options: CheckOptions): Lineariza
 
 function judgeRecipe(
   form: Recorded['form'],
-  { form: { recipe, name, guarantee }, operations, judge }: RecipeHistory,
+  { form: { recipe, id, guarantee }, operations, judge }: RecipeHistory,
   budget: Budget,
 ): Judgement {
   const { verdict, violations, more, checks } = judge(budget);
   const status = verdict === 'violation' ? 'violated' : verdict === 'unknown' ? 'unknown' : 'passed';
-  const check = { name, guarantee, status, detail: `${plural(operations, 'operation')}${more}` } as const;
-  const judged = violations.map((each) => ({ check: name, ...each }));
+  const check = {
+    id,
+    guarantee,
+    status,
+    detail: withRemark(counted(operations, 'operation'), more),
+  } as const;
+  const judged = violations.map((each) => ({ id, ...each }));
   return { form, model: recipe, verdict, operations, checks: checks ?? [check], violations: judged };
 }
 
@@ -325,7 +336,7 @@ function judgeByLevel(
     refuseKeys(keys);
   const { check, violations } = checkLevel(transactions, level, lineOfLog, keys);
   const verdict = violations.length > 0 ? 'violation' : 'linearizable';
-  const judged = violations.map((each) => ({ check: check.name, ...each }));
+  const judged = violations.map((each) => ({ id: check.id, ...each }));
   return {
     form,
     model: modelOf(level),
@@ -339,9 +350,9 @@ function judgeByLevel(
 function judgeSessions(form: Recorded['form'], { operations }: EtcdHistory): Judgement {
   const { checks, violations } = checkSessions(operations);
   const judged = violations.map((each) => ({
-    check: sessionGuarantees[each.guarantee].name,
-    sentence: each.sentence,
-    lines: [],
+    id: sessionGuarantees[each.guarantee].id,
+    ...summaryOf(each),
+    details: [],
     data: each,
   }));
   const verdict = violations.length > 0 ? 'violation' : 'linearizable';
@@ -365,10 +376,10 @@ function byKeys(
   report: LinearizabilityReport,
 ): Judgement {
   const { verdict, checks, violations, explanations, linearizations } = report;
-  const judged = violations.map((violation: HistoryViolation, at): JudgedViolation => ({
-    check: violation.check,
-    sentence: violation.sentence,
-    lines: violation.lines,
+  const judged = violations.map((violation: Violation, at): JudgedViolation => ({
+    id: violation.id,
+    ...summaryOf(violation),
+    details: violation.details,
     data: explanations[at] ?? { operations: violation.operations },
     operations: violation.operations,
   }));
@@ -394,7 +405,12 @@ function judgeEtcd(
   }
   const decided = checks.every(({ status }) => status === 'passed');
   const verdict = violations.length > 0 ? 'violation' : decided ? 'linearizable' : 'unknown';
-  const judged = violations.map(({ check, sentence, lines, data }) => ({ check, sentence, lines, data }));
+  const judged = violations.map((each) => ({
+    id: each.id,
+    ...summaryOf(each),
+    details: each.details,
+    data: each.data,
+  }));
   return {
     form,
     model: 'store',

@@ -9,7 +9,9 @@ import { closeSync, fstatSync, openSync, readFileSync, readSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib';
 import { unpackedBytesMax } from '../trace/outside.ts';
 import { TraceFormatError } from '../trace/run_info.ts';
-import { failureReason, noteOpened, UsageError } from './errors.ts';
+import { failureReason, noteOpened } from './errors.ts';
+import { UsageError } from '../base/usage_error.ts';
+import { msg } from '../base/message.ts';
 
 /** The name under which a file is read from the standard input. */
 export const standardInput = '-';
@@ -81,6 +83,8 @@ function gunzip(packed: Uint8Array): Buffer {
     const expected = isTooMuch
       ? `at most ${maxOutputLength} bytes behind the packing`
       : 'a whole gzip stream';
-    throw new TraceFormatError(`damaged: expected ${expected}, found ${found}`);
+    throw new TraceFormatError(
+      msg('trace/damaged', 'damaged: expected {expected}, found {found}', { expected, found }),
+    );
   }
 }

@@ -4,6 +4,10 @@ import { installTime } from '../runtimes/node/time.ts';
 
 installTurns();
 installTime();
-const { serveRuns } = await import('../runtimes/node/thread.ts');
+const { serveTurns } = await import('../runtimes/node/thread.ts');
 const { startRedis } = await import('../services/redis/server.ts');
-await serveRuns({ redis: startRedis });
+const { describeEtcdCall, startEtcdGateway } = await import('../services/etcd/gateway/endpoints.ts');
+await serveTurns({
+  builtIn: { redis: startRedis, etcdGateway: startEtcdGateway },
+  describeGrpc: describeEtcdCall,
+});

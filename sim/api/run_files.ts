@@ -7,16 +7,17 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { packageRoot } from '../../core/serve/config/package_root.ts';
-import { actionIn, checkRecorded } from '../faults/check.ts';
-import { type Intervention, interventionLine } from '../faults/intervention.ts';
+import { type Intervention } from '../faults/intervention.ts';
 import { decodeRunFile, encodeRunFile, looksLikeLines, type RunFile } from '../trace/codec.ts';
-import { leakWords } from '../runtimes/node/scenario.ts';
+import { leakWords } from '../runtimes/node/protocol.ts';
 import { firstDifference } from '../trace/trace.ts';
 import { describeEvent, JsonLinesReader } from '../trace/json_lines.ts';
 import { argument, Kind, ownMessageTypes } from '../trace/kinds.ts';
 import type { RunInfo } from '../trace/run_info.ts';
-import { failureReason, UsageError } from './errors.ts';
+import { failureReason } from './errors.ts';
+import { UsageError } from '../base/usage_error.ts';
 import { readOpened } from './opened_file.ts';
+import { builtInFaults } from '../services/etcd/faults/index.ts';
 
 const traceFileName = 'trace.detcd';
 const timelineFileName = 'timeline.html';
@@ -60,7 +61,7 @@ export function timelinePage(trace: Uint8Array): string | null {
 export function readRunFile(path: string): RunFile {
   return readOpened(traceAt(path), (bytes) => {
     const file = looksLikeLines(bytes) ? readLines(bytes) : decodeRunFile(bytes);
-    checkRecorded(file.info);
+    builtInFaults.checkRecorded(file.info);
     return file;
   });
 }
@@ -118,12 +119,12 @@ export function eventWords(file: RunFile, index: number): string {
     },
   );
   if (trace.kinds[index] !== Kind.intervene) return told;
-  const action = actionIn(trace.text(index, argument('intervene', 'text')));
+  const action = builtInFaults.actionIn(trace.text(index, argument('intervene', 'text')));
   if (action === null) return told;
   const place = told.slice(0, told.indexOf(' intervene'));
-  return `${place}: ${interventionWords({ atNs: 0, ...action }, info).replace(/^at \S+ s +/, '')}`;
+  return `${place}: ${builtInFaults.describe(action, info).message}`;
 }
 
-export function interventionWords(intervention: Intervention, { lanes }: RunInfo): string {
-  return interventionLine(intervention, (endpoint) => lanes[endpoint]?.name ?? `endpoint ${endpoint}`);
+export function interventionWords(intervention: Intervention, info: RunInfo): string {
+  return builtInFaults.describeTimed(intervention, info).message;
 }

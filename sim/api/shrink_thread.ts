@@ -1,9 +1,7 @@
 /** A shrinker's thread: runs the candidates that it is handed, and says which of them still fail in the same way. */
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
-import type { RunRequest } from '../services/etcd/run.ts';
-import { anySystem } from '../../scenarios/any_run.ts';
-import type { Scenario } from '../services/etcd/scenario.ts';
-import { foundIn, runCandidate, type ShrinkCase, type ShrinkTarget } from '../search/candidates.ts';
+import type { RunRequest } from '../run/run.ts';
+import { foundIn, runCandidate, type ShrinkCase } from '../search/candidates.ts';
 import { encodeRunFile } from '../trace/codec.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { scenarioIn } from './scenario_file.ts';
@@ -22,7 +20,7 @@ export interface ShrinkWorkerData {
 export interface ShrinkTask {
   readonly number: number;
   readonly candidate: ShrinkCase;
-  readonly target: ShrinkTarget;
+  readonly target: string;
 }
 
 export interface ShrinkAnswer {
@@ -47,12 +45,9 @@ function serve({ base, scenario: name, file, port, answers }: ShrinkWorkerData):
   });
 }
 
-function answerTo(
-  { number, candidate, target }: ShrinkTask,
-  base: RunRequest & { scenario: Scenario },
-): ShrinkAnswer {
+function answerTo({ number, candidate, target }: ShrinkTask, base: RunRequest): ShrinkAnswer {
   try {
-    const run = runCandidate(anySystem, base, candidate);
+    const run = runCandidate(base, candidate);
     const fails = run !== null && foundIn(run.info, target) !== undefined;
     return { number, bytes: fails ? encodeRunFile(run) : null, error: null };
   } catch (error) {

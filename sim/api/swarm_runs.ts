@@ -3,11 +3,9 @@
  * thread. The thread is then started again.
  */
 import type { Worker } from 'node:worker_threads';
-import type { BugId } from '../../core/bugs.ts';
 import { startThread } from '../../core/serve/config/package_root.ts';
-import { type RunRequest } from '../services/etcd/run.ts';
-import { runScenario } from '../../scenarios/any_run.ts';
-import type { Scenario } from '../services/etcd/scenario.ts';
+import { type RunRequest, runScenario } from '../run/run.ts';
+import type { CompleteScenario } from '../run/scenario.ts';
 import {
   brokenResult,
   canary,
@@ -17,12 +15,16 @@ import {
   type Timing,
 } from '../search/swarm.ts';
 import type { RunOptions } from '../trace/run_info.ts';
-import { UsageError } from './errors.ts';
+import { UsageError } from '../base/usage_error.ts';
+import { msg, verbatim, type StructuredMessage } from '../base/message.ts';
+import { createViolation, type Violation } from '../trace/violation.ts';
+import { layoutOf } from '../run/layout.ts';
+import { locate } from '../run/location.ts';
 
 export type RunAnswer =
   | { readonly kind: 'result'; readonly result: SwarmResult }
   /** The thread died of it, or had to be ended. */
-  | { readonly kind: 'lost'; readonly check: string; readonly reason: string; readonly wallMs: number };
+  | { readonly kind: 'lost'; readonly violation: Violation; readonly wallMs: number };
 
 /** Makes one run at a time. */
 export interface Runner {
@@ -31,7 +33,7 @@ export interface Runner {
   stop(): Promise<void>;
 }
 
-const killed = 'the run killed its thread';
+const killed = 'run/thread-survives';
 
 /** A thread of its own; started again after a run that killed it. */
 export class ThreadRunner implements Runner {
@@ -55,17 +57,27 @@ export class ThreadRunner implements Runner {
         worker.off('message', onMessage).off('error', onError).off('exit', onExit);
         resolve(answer);
       };
-      const lose = (check: string, reason: string): void => {
+      const lose = (id: string, reason: StructuredMessage): void => {
         this.worker = null;
-        end({ kind: 'lost', check, reason, wallMs: Math.round(performance.now() - startMs) });
+        end({
+          kind: 'lost',
+          violation: createViolation(id, reason, 0),
+          wallMs: Math.round(performance.now() - startMs),
+        });
       };
       const stopWaiting = afterRunning(this.runLimitMs, () => {
-        lose('the run did not end', `it took longer than ${this.runLimitMs / 1000} s of real time`);
+        lose(
+          'run/terminates',
+          msg('run/timed-out', 'it took longer than {seconds} s of real time', {
+            seconds: this.runLimitMs / 1000,
+          }),
+        );
         void worker.terminate();
       });
       const onMessage = (result: SwarmResult): void => end({ kind: 'result', result });
-      const onError = (error: Error): void => lose(killed, `${error.name}: ${error.message}`);
-      const onExit = (code: number): void => lose(killed, `the thread ended with code ${code}`);
+      const onError = (error: Error): void => lose(killed, verbatim(sentenceOf(error)));
+      const onExit = (code: number): void =>
+        lose(killed, msg('run/thread-exited', 'the thread ended with code {code}', { code }));
       worker.on('message', onMessage).on('error', onError).on('exit', onExit);
       // oxlint-disable-next-line unicorn/require-post-message-target-origin
       worker.postMessage(run);
@@ -109,7 +121,7 @@ export interface RunSettings {
   readonly members?: number;
   readonly clients?: number;
   readonly durationMs?: number;
-  readonly bugs: readonly BugId[];
+  readonly bugs: readonly string[];
 }
 
 export interface WorkerSettings extends RunSettings {
@@ -118,7 +130,7 @@ export interface WorkerSettings extends RunSettings {
 }
 
 /** Makes one run. Whatever it throws is a finding, too. `endedMs` is not known here. */
-export function runOne(run: SwarmRun, scenario: Scenario, settings: RunSettings): SwarmResult {
+export function runOne(run: SwarmRun, scenario: CompleteScenario, settings: RunSettings): SwarmResult {
   const request = requestFor(run, scenario, settings);
   const startMs = performance.now();
   const timing = (): Timing => ({ wallMs: Math.round(performance.now() - startMs), endedMs: 0 });
@@ -126,29 +138,40 @@ export function runOne(run: SwarmRun, scenario: Scenario, settings: RunSettings)
     return resultOf(runScenario(request), run.canary, timing());
   } catch (error) {
     const lines = error instanceof Error ? whereIn(error) : [];
-    const broken = { check: 'the run threw', reason: sentenceOf(error), lines };
-    return brokenResult(run, optionsFor(run, scenario, settings), broken, timing());
+    // Only the user's code has lines that stay the same from one build of detcd to the next.
+    const place = error instanceof UsageError ? locate(error.stack) : {};
+    const broken = createViolation('run/no-exception', verbatim(sentenceOf(error)), 0, {
+      ...place,
+      details: lines.map(verbatim),
+    });
+    return brokenResult(run, optionsFor(run, scenario, settings), broken, timing(), originOf(lines));
   }
 }
 
 /** A canary runs as its scenario says, with its bug and nothing else, so that it is the same in all swarms. */
 function requestFor(
   { seed, canary: isCanary }: SwarmRun,
-  scenario: Scenario,
+  scenario: CompleteScenario,
   settings: RunSettings,
 ): RunRequest {
   return isCanary ? { scenario, seed, bugs: [canary.bug] } : { scenario, seed, ...settings };
 }
 
 /** The sizes of a run that gave none back. */
-export function optionsFor(run: SwarmRun, scenario: Scenario, settings: RunSettings): RunOptions {
+export function optionsFor(run: SwarmRun, scenario: CompleteScenario, settings: RunSettings): RunOptions {
   const request = requestFor(run, scenario, settings);
   return {
-    members: request.members ?? scenario.members,
+    members: request.members ?? layoutOf(scenario).primary.members.length,
     clients: request.clients ?? scenario.clients,
     durationMs: request.durationMs ?? scenario.durationMs,
     bugs: request.bugs ?? [],
   };
+}
+
+/** The function that threw. Unlike a line of the bundle, its name is the same in the next build. */
+function originOf(frames: readonly string[]): string | undefined {
+  const names = frames.flatMap((frame) => /^at (.+) \(/.exec(frame)?.[1] ?? []);
+  return names.find((name) => !/^(?:assert|unreachable)/.test(name));
 }
 
 function sentenceOf(error: unknown): string {

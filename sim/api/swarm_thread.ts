@@ -1,6 +1,6 @@
 /** A swarm's thread: makes one run after another, as it is told. */
 import { parentPort, workerData } from 'node:worker_threads';
-import type { Scenario } from '../services/etcd/scenario.ts';
+import type { CompleteScenario } from '../run/scenario.ts';
 import type { SwarmRun } from '../search/swarm.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { scenarioIn } from './scenario_file.ts';
@@ -10,7 +10,7 @@ const settings = workerData as WorkerSettings;
 const { files, ...runSettings } = settings;
 const own = new Map(files.map(({ name, path, module }) => [name, scenarioIn(path, module)]));
 
-function scenarioFor(name: string): Scenario {
+function scenarioFor(name: string): CompleteScenario {
   const scenario = own.get(name) ?? findScenario(name);
   if (scenario === undefined) throw new Error(`the worker has no scenario ${name}`);
   return scenario;

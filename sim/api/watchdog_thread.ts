@@ -25,7 +25,8 @@ function lookAround(): Promise<string | null> {
       if (--open === 0) resolve(sentence);
     };
     session.on('NodeWorker.attachedToWorker', ({ params: { sessionId, workerInfo } }) => {
-      if (workerInfo.url.includes('watchdog')) return;
+      // Only these threads run scenarios.
+      if (!/(?:swarm|shrink)_thread/.test(workerInfo.url)) return;
       open++;
       const message = JSON.stringify({ id: 1, method: 'Runtime.evaluate', params: look });
       session.post('NodeWorker.sendMessageToWorker', { sessionId, message });

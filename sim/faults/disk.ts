@@ -2,9 +2,11 @@
  * Faults of disks, as a nemesis does them. What each does to a member's copy of the log, and how much of that a run may have, is the fault
  * model (sim/world/disk/faults.ts): every record here says what it `harms`, and the atlas lets it through or not.
  */
+import * as z from 'zod';
 import { nsPerMs, sectorBytes } from '../../core/limits.ts';
+import { checkInput, wholeNumber } from '../base/input.ts';
+import { msg, type StructuredMessage } from '../base/message.ts';
 import {
-  type AtlasMode,
   type DamageKind,
   defaultDiskLatency,
   type DiskFaultSettings,
@@ -14,53 +16,57 @@ import {
 } from '../world/disk/faults.ts';
 import type { RandomStream } from '../world/random.ts';
 import {
-  aMember,
-  aText,
-  boolean,
+  type DiskPolicy,
   type DiskView,
   durationText,
   fault,
-  type Field,
-  isRecord,
-  isUpTo,
+  flagOf,
   type Machine,
-  membersText,
   milliseconds,
   namesIn,
-  type Nemesis,
-  ns,
-  oneOf,
-  optional,
+  percent,
+  type VerbHost,
   withoutOne,
 } from './fault.ts';
+import {
+  aDuration,
+  aMachine,
+  checkArguments,
+  type MachineList,
+  type MachineRef,
+  nanoseconds,
+  per10k,
+  type Reference,
+} from './fields.ts';
 
-/** Where the write-ahead log lies; its records have checksums. */
-export const logFolder = 'member/wal';
-
-/** The log and the snapshots' records have checksums, so a member notices; bbolt's pages have none, so it goes on with a wrong state. */
-function rotOf(place: string): DamageKind {
-  const checked = place === logFolder || isUnder(place, logFolder) || place.endsWith('.snap');
-  return checked ? 'bitRot' : 'stateRot';
+/** A service notices corruption where it has checksums. Elsewhere it continues with a wrong state. */
+function rotOf(place: string, policy: DiskPolicy): DamageKind {
+  return policy.hasChecksums?.(place) === true ? 'bitRot' : 'stateRot';
 }
 
 /** As a disk names it; any other spelling would hold no file. */
-const aFolder: Field<string> = {
-  expects: (value) =>
-    typeof value === 'string' && value.split('/').every((part) => !['', '.', '..'].includes(part))
-      ? null
-      : `a folder such as "${logFolder}"`,
-};
+const aFolder = z.custom<string>(
+  (value) => typeof value === 'string' && value.split('/').every((part) => !['', '.', '..'].includes(part)),
+  'a folder such as "data/log"',
+);
+
+/** The options of `slowDisk`. */
+export const latencyChange = z.strictObject({
+  syncMinMs: aDuration,
+  syncMeanMs: aDuration,
+  under: aFolder.optional(),
+});
 
 const disk = fault('disk', {
-  member: aMember,
-  syncMinNs: ns,
-  syncMeanNs: ns,
-  lyingSync: boolean,
-  under: optional(aFolder),
+  member: aMachine,
+  syncMinNs: nanoseconds,
+  syncMeanNs: nanoseconds,
+  lyingSync: z.boolean(),
+  under: aFolder.optional(),
 })({
   does: "sets a member's fsync latency (minimum plus exponential), with `under` only for that folder; with `lyingSync` its fsync also lies, until `diskFaults` ends that",
   harms: (_, action) => (action.lyingSync ? { kinds: ['lyingSync'], members: [action.member] } : null),
-  act: (world, action, cause) =>
+  apply: (world, action, cause) =>
     world.changeDisk(action.member, cause, (changed) => {
       const { syncMinNs, syncMeanNs, under } = action;
       changed.latency = { syncMinNs, syncMeanNs, ...(under === undefined ? {} : { under }) };
@@ -72,17 +78,34 @@ const disk = fault('disk', {
       ? []
       : [{ kind: 'disk', member: number, ...defaultDiskLatency, lyingSync: false }];
   },
-  sentence: (action, nameOf) =>
-    `fsync of ${nameOf(action.member) + (action.under === undefined ? '' : ` (${action.under})`)} takes from ${milliseconds(action.syncMinNs)}, on average ${milliseconds(
-      action.syncMinNs + action.syncMeanNs,
-    )}${action.lyingSync ? ', and lies' : ''}`,
-  flag(actions) {
-    const [{ lyingSync, syncMinNs, syncMeanNs }] = actions;
-    if (lyingSync) return { long: `disks of ${namesIn(actions)} lie about fsync`, short: 'lying disks' };
-    const takes = durationText(syncMinNs + syncMeanNs);
-    return { long: `fsync takes ${takes} on ${namesIn(actions)}`, short: `fsync ${takes}` };
+  describe: (action, nameOf) => {
+    const place = nameOf(action.member) + (action.under === undefined ? '' : ` (${action.under})`);
+    const latency = msg('fault/sync-latency', 'fsync of {place} takes from {min}, on average {mean}', {
+      place,
+      min: milliseconds(action.syncMinNs),
+      mean: milliseconds(action.syncMinNs + action.syncMeanNs),
+    });
+    return action.lyingSync ? msg('fault/sync-latency-lying', '{latency}, and lies', { latency }) : latency;
   },
-  milder(action) {
+  flag: (actions, nameOf) => {
+    const [{ lyingSync, syncMinNs, syncMeanNs }] = actions;
+    if (lyingSync)
+      return flagOf(
+        msg('fault/lying-disks-flag', 'disks of {machines} lie about fsync', {
+          machines: namesIn(actions, nameOf),
+        }),
+        msg('fault/lying-disks-short', 'lying disks'),
+      );
+    const time = durationText(syncMinNs + syncMeanNs);
+    return flagOf(
+      msg('fault/sync-latency-flag', 'fsync takes {time} on {machines}', {
+        time,
+        machines: namesIn(actions, nameOf),
+      }),
+      msg('fault/sync-latency-short', 'fsync {time}', { time }),
+    );
+  },
+  shrink(action) {
     const usual = { ...action, ...defaultDiskLatency };
     const same = JSON.stringify(usual) === JSON.stringify(action);
     return [
@@ -101,10 +124,11 @@ const disk = fault('disk', {
   verbs: {
     /** Changes a member's fsync latency in ms from now on; with `under` that of the files in this folder, and the others' is as usual. */
     slowDisk(
-      this: Nemesis,
-      member: number,
+      this: VerbHost,
+      member: MachineRef,
       change: { readonly syncMinMs: number; readonly syncMeanMs: number; readonly under?: string },
     ): void {
+      checkInput(latencyChange, change, 'slowDisk');
       this.intervene({
         kind: 'disk',
         member,
@@ -127,31 +151,46 @@ const disk = fault('disk', {
         lyingSync,
       }) as const;
     return [
-      ['slow-20', 'fsync takes 20 ms', sync(20)],
-      ['slow-200', 'fsync takes 200 ms', sync(200)],
-      ['disk-usual', 'fsync as usual (2 ms)', sync(2)],
-      ['lying', 'fsync lies: it says done and keeps nothing safe', sync(2, true)],
+      ['slow-20', msg('fault/menu-slow-sync', 'fsync takes 20 ms'), sync(20)],
+      ['slow-200', msg('fault/menu-very-slow-sync', 'fsync takes 200 ms'), sync(200)],
+      ['disk-usual', msg('fault/menu-usual-sync', 'fsync as usual (2 ms)'), sync(2)],
+      [
+        'lying',
+        msg('fault/menu-lying-sync', 'fsync lies: it says done and keeps nothing safe'),
+        sync(2, true),
+      ],
     ];
   },
 });
 
 // --- switches
 
-const switches: Field<DiskFaultSettings> = {
-  expects(value) {
-    if (!isRecord(value)) return 'an object of switches';
-    const all: Readonly<Record<string, unknown>> = { ...noDiskFaults() };
-    for (const [name, setting] of Object.entries(value)) {
-      const known = all[name];
-      if (known === undefined) return `switches among ${Object.keys(all).join(', ')}`;
-      if (typeof setting !== typeof known) return `${name} to be a ${typeof known}`;
-    }
-    return null;
-  },
-};
+const switches: z.ZodType<DiskFaultSettings> = z.strictObject(
+  Object.fromEntries(
+    Object.entries(noDiskFaults()).map(([name, off]) => {
+      const schema =
+        typeof off === 'boolean' ? z.boolean() : typeof off === 'string' ? z.string() : z.number();
+      return [name, schema.optional()];
+    }),
+  ),
+);
+
+const byteLimit = z.union([z.number().min(0), z.literal(Infinity)]);
+
+/** As a script writes them. A limit of Infinity is off, and is not recorded. */
+const switchesChange = z
+  .strictObject(
+    Object.fromEntries(
+      Object.entries(noDiskFaults()).map(([name, off]) => {
+        if (typeof off === 'number') return [name, off === Infinity ? byteLimit : per10k];
+        return [name, typeof off === 'string' ? z.string() : z.boolean()];
+      }),
+    ),
+  )
+  .partial();
 
 /** What these settings do, as the atlas names it. */
-export function kindsOf(faults: DiskFaultSettings): DamageKind[] {
+function kindsOf(faults: DiskFaultSettings, policy: DiskPolicy): DamageKind[] {
   const kinds: DamageKind[] = [];
   const set = { ...noDiskFaults(), ...faults };
   if (set.lyingSync) kinds.push('lyingSync');
@@ -165,72 +204,99 @@ export function kindsOf(faults: DiskFaultSettings): DamageKind[] {
   if (set.staleReadPer10k > 0) kinds.push('staleRead');
   if (set.bitRotPer10k > 0) kinds.push('bitRot');
   const media = set.misdirectPer10k > 0 || set.staleReadPer10k > 0 || set.bitRotPer10k > 0;
-  if (media && rotOf(set.mediaUnder) === 'stateRot') kinds.push('stateRot');
+  if (media && rotOf(set.mediaUnder, policy) === 'stateRot') kinds.push('stateRot');
   if (set.bytesPerSecond !== Infinity) kinds.push('slow');
   return kinds;
 }
 
-function switchFlags(faults: DiskFaultSettings): string[] {
-  const chance = (per10k: number | undefined, words: string): string[] =>
-    per10k === undefined ? [] : [`${per10k / 100} % ${words}`];
+function switchFlags(faults: DiskFaultSettings): StructuredMessage[] {
+  const { fullAtBytes, writeErrorPer10k, misdirectPer10k, staleReadPer10k, bitRotPer10k, bytesPerSecond } =
+    faults;
   return [
-    ...(faults.lyingSync === true ? ['fsync lies'] : []),
-    ...(faults.syncError === true ? ['fsync fails'] : []),
-    ...(faults.readError === true ? ['reads fail'] : []),
-    ...(faults.fullAtBytes === undefined ? [] : [`full at ${faults.fullAtBytes} bytes`]),
-    ...(faults.lostDirectorySync === true ? ['directory syncs are lost'] : []),
-    ...(faults.lostRename === true ? ['renames are lost'] : []),
-    ...chance(faults.writeErrorPer10k, 'of writes fail'),
-    ...chance(faults.misdirectPer10k, 'of syncs misdirected'),
-    ...chance(faults.staleReadPer10k, 'of reads stale'),
-    ...chance(faults.bitRotPer10k, 'bit rot per sync'),
-    ...(faults.bytesPerSecond === undefined ? [] : [`${faults.bytesPerSecond} bytes per second`]),
-  ];
+    faults.lyingSync === true && msg('fault/lying-sync', 'fsync lies'),
+    faults.syncError === true && msg('fault/sync-error', 'fsync fails'),
+    faults.readError === true && msg('fault/read-error', 'reads fail'),
+    fullAtBytes !== undefined && msg('fault/disk-full', 'full at {fullAtBytes} bytes', { fullAtBytes }),
+    faults.lostDirectorySync === true && msg('fault/lost-directory-sync', 'directory syncs are lost'),
+    faults.lostRename === true && msg('fault/lost-rename', 'renames are lost'),
+    writeErrorPer10k !== undefined &&
+      msg('fault/write-errors', '{share} of writes fail', { share: percent(writeErrorPer10k) }),
+    misdirectPer10k !== undefined &&
+      msg('fault/misdirected-syncs', '{share} of syncs misdirected', { share: percent(misdirectPer10k) }),
+    staleReadPer10k !== undefined &&
+      msg('fault/stale-reads', '{share} of reads stale', { share: percent(staleReadPer10k) }),
+    bitRotPer10k !== undefined &&
+      msg('fault/rot-per-sync', '{share} bit rot per sync', { share: percent(bitRotPer10k) }),
+    bytesPerSecond !== undefined &&
+      msg('fault/bandwidth', '{bytesPerSecond} bytes per second', { bytesPerSecond }),
+  ].filter((each) => each !== false);
 }
 
 /** Sets all switches; returns false if the atlas forbids it. */
-function setSwitches(nemesis: Nemesis, member: number, faults: DiskFaultSettings): boolean {
+function setSwitches(nemesis: VerbHost, member: MachineRef, faults: DiskFaultSettings): boolean {
   const chances = [faults.bitRotPer10k, faults.misdirectPer10k, faults.staleReadPer10k];
-  const media = chances.some((per10k) => (per10k ?? 0) > 0);
-  const where = media ? { mediaUnder: logFolder, ...faults } : faults;
+  const media = chances.some((chance) => (chance ?? 0) > 0);
+  const where = media ? { mediaUnder: nemesis.mediaFolder(member), ...faults } : faults;
   return nemesis.intervene({ kind: 'diskFaults', member, faults: faultSettings(where) });
 }
 
-const diskFaults = fault('diskFaults', { member: aMember, faults: switches })({
+const diskFaults = fault('diskFaults', { member: aMachine, faults: switches })({
   does: "sets all switches of a member's disk at once: what is left out is off, so `{}` ends them all",
-  harms: (_, action) => ({ kinds: kindsOf(action.faults), members: [action.member] }),
-  act: (world, action, cause) =>
+  harms: (world, action) => ({
+    kinds: kindsOf(action.faults, world.diskPolicy(action.member)),
+    members: [action.member],
+  }),
+  apply: (world, action, cause) =>
     world.changeDisk(action.member, cause, (changed) => {
       Object.assign(changed.faults, noDiskFaults(), faultSettings(action.faults));
     }),
   restoresMachine: ({ number, disk: { faults } }) =>
     Object.keys(faultSettings(faults)).length > 0 ? [{ kind: 'diskFaults', member: number, faults: {} }] : [],
-  sentence(action, nameOf) {
-    const words = Object.entries(action.faults)
-      .map(([name, setting]) => (setting === true ? name : `${name} ${String(setting)}`))
-      .join(', ');
-    return `disk of ${nameOf(action.member)}: ${words === '' ? 'no faults' : words}`;
+  describe: (action, nameOf) => {
+    const settings = Object.entries(action.faults).map(([name, value]) =>
+      value === true ? name : `${name} ${String(value)}`,
+    );
+    return settings.length === 0
+      ? msg('fault/disk-good', 'disk of {machine}: no faults', { machine: nameOf(action.member) })
+      : msg('fault/disk-faults', 'disk of {machine}: {settings}', {
+          machine: nameOf(action.member),
+          settings,
+        });
   },
-  flag(actions) {
-    const words = switchFlags(actions[0].faults);
-    if (words.length === 0) return { long: `disk of ${namesIn(actions)} is good again`, short: 'good disk' };
-    return { long: `disk of ${namesIn(actions)}: ${words.join(', ')}`, short: words[0] ?? '' };
+  flag: (actions, nameOf) => {
+    const settings = switchFlags(actions[0].faults);
+    if (settings.length === 0)
+      return flagOf(
+        msg('fault/disk-good-flag', 'disk of {machines} is good again', {
+          machines: namesIn(actions, nameOf),
+        }),
+        msg('fault/disk-good-short', 'good disk'),
+      );
+    return flagOf(
+      msg('fault/disk-faults-flag', 'disk of {machines}: {settings}', {
+        machines: namesIn(actions, nameOf),
+        settings,
+      }),
+      settings[0],
+    );
   },
   repairs: (action) => Object.keys(action.faults).length === 0,
-  milder: (action) => withoutOne(action.faults).map((faults) => ({ ...action, faults })),
+  shrink: (action) => withoutOne(action.faults).map((faults) => ({ ...action, faults })),
   line: (action, literal) => `diskFaults(${action.member}, ${literal(action.faults)})`,
   verbs: {
     /**
      * Sets all switches of a member's disk (see `DiskFaults`): what is left out is off, so `{}` ends all. False if the atlas forbids it.
-     * Bits flip, sectors are misdirected and reads are stale only in the log unless `mediaUnder` says where: other files have no
-     * checksums.
+     * Bits flip, sectors are misdirected and reads are stale only in the service's `mediaFolder`, unless
+     * `mediaUnder` says where.
      */
-    diskFaults(this: Nemesis, member: number, faults: DiskFaultSettings): boolean {
+    diskFaults(this: VerbHost, member: MachineRef, faults: DiskFaultSettings): boolean {
+      checkInput(switchesChange, faults, 'diskFaults');
       return setSwitches(this, member, faults);
     },
 
     /** Lets a disk have only so many bytes more than it has now. Its other faults stay. */
-    fillDisk(this: Nemesis, member: number, spareBytes = 0): boolean {
+    fillDisk(this: VerbHost, member: MachineRef, spareBytes = 0): boolean {
+      checkArguments('fillDisk', { spareBytes }, { spareBytes: z.int() });
       const { faults, usedSpaceBytes } = this.disk(member);
       return setSwitches(this, member, { ...faults, fullAtBytes: usedSpaceBytes + spareBytes });
     },
@@ -239,52 +305,60 @@ const diskFaults = fault('diskFaults', { member: aMember, faults: switches })({
 
 // --- stalls
 
-const diskStall = fault('diskStall', { member: aMember })({
+const diskStall = fault('diskStall', { member: aMachine })({
   does: 'no sync completes, and no process starts, until the release',
   permits: (world, action) => !world.machine(action.member).disk.stalled,
   harms: (_, action) => ({ kinds: ['stall'], members: [action.member] }),
-  act: (world, action, cause) => world.changeDisk(action.member, cause, (changed) => changed.stall()),
-  sentence: (action, nameOf) => `disk of ${nameOf(action.member)} stands still`,
-  flag: (actions) => ({
-    long: `disk of ${namesIn(actions)} stands still`,
-    short: `stall ${namesIn(actions)}`,
-  }),
+  apply: (world, action, cause) => world.changeDisk(action.member, cause, (changed) => changed.stall()),
+  describe: (action, nameOf) =>
+    msg('fault/disk-stall', 'disk of {machine} stands still', { machine: nameOf(action.member) }),
+  flag: (actions, nameOf) =>
+    flagOf(
+      msg('fault/disk-stall-flag', 'disk of {machines} stands still', { machines: namesIn(actions, nameOf) }),
+      msg('fault/disk-stall-short', 'stall {machines}', { machines: namesIn(actions, nameOf) }),
+    ),
   line: (action) => `stallDisk(${action.member})`,
   verbs: {
     /** From now on no sync of the member completes, until `releaseDisk`. */
-    stallDisk(this: Nemesis, member: number): boolean {
+    stallDisk(this: VerbHost, member: MachineRef): boolean {
       return this.intervene({ kind: 'diskStall', member });
     },
   },
   menu(target) {
     if (target.kind !== 'member') return [];
     const { member } = target;
-    return [['stall', 'stall: no fsync completes', { kind: 'diskStall', member }]];
+    return [['stall', msg('fault/menu-stall', 'stall: no fsync completes'), { kind: 'diskStall', member }]];
   },
 });
 
-const diskRelease = fault('diskRelease', { member: aMember })({
+const diskRelease = fault('diskRelease', { member: aMachine })({
   does: 'a stall ends: all that waited is done in its order',
   permits: (world, action) => world.machine(action.member).disk.stalled,
-  act: (world, action, cause) => world.releaseDisk(action.member, cause),
+  apply: (world, { member }, cause) =>
+    world.changeDisk(member, cause, (changed) => {
+      changed.release();
+      world.diskPolicy(member).released?.(member);
+    }),
   restoresMachine: ({ number, disk: { stalled } }) =>
     stalled ? [{ kind: 'diskRelease', member: number }] : [],
-  sentence: (action, nameOf) => `disk of ${nameOf(action.member)} goes on`,
-  flag: (actions) => ({
-    long: `disk of ${namesIn(actions)} goes on`,
-    short: `release ${namesIn(actions)}`,
-  }),
+  describe: (action, nameOf) =>
+    msg('fault/disk-release', 'disk of {machine} goes on', { machine: nameOf(action.member) }),
+  flag: (actions, nameOf) =>
+    flagOf(
+      msg('fault/disk-release-flag', 'disk of {machines} goes on', { machines: namesIn(actions, nameOf) }),
+      msg('fault/disk-release-short', 'release {machines}', { machines: namesIn(actions, nameOf) }),
+    ),
   repairs: () => true,
   line: (action) => `releaseDisk(${action.member})`,
   verbs: {
-    releaseDisk(this: Nemesis, member: number): boolean {
+    releaseDisk(this: VerbHost, member: MachineRef): boolean {
       return this.intervene({ kind: 'diskRelease', member });
     },
   },
   menu(target) {
     if (target.kind !== 'member') return [];
     const { member } = target;
-    return [['release', 'end the stall', { kind: 'diskRelease', member }]];
+    return [['release', msg('fault/menu-release', 'end the stall'), { kind: 'diskRelease', member }]];
   },
 });
 
@@ -292,17 +366,19 @@ const diskRelease = fault('diskRelease', { member: aMember })({
 
 /** Where bits are to flip, and how many. */
 export interface RotPlace {
-  /** A file, or else `under` a folder: the log's unless told, '' for anywhere. */
+  /** A file, or else `under` a folder: by default the service's `mediaFolder`, '' for anywhere. */
   readonly file?: string;
   readonly under?: string;
   /** All in one sector; 1 unless told. */
   readonly bits?: number;
 }
 
+const rotPlace = z.strictObject({ file: z.string(), under: z.string(), bits: wholeNumber(1) }).partial();
+
 /** Draws a sector, each with the same chance, and different bits in it; null if there is none. */
 export function drawBits(
   files: ReturnType<DiskView['durableFiles']>,
-  { file, under = logFolder, bits = 1 }: RotPlace,
+  { file, under = '', bits = 1 }: RotPlace,
   random: RandomStream,
 ): { readonly file: string; readonly bits: readonly number[] } | null {
   const possible = files.filter(({ path }) => (file === undefined ? isUnder(path, under) : path === file));
@@ -324,38 +400,63 @@ export function drawBits(
   return null;
 }
 
-const bitList: Field<readonly number[]> = {
-  expects: (value) =>
-    Array.isArray(value) && value.every((each) => Number.isSafeInteger(each) && (each as number) >= 0)
-      ? null
-      : 'a list of bits, numbers from 0',
-};
+const bitList: z.ZodType<readonly number[]> = z.array(wholeNumber(0));
 
-const diskRot = fault('diskRot', { member: aMember, file: aText, bits: bitList })({
+const diskRot = fault('diskRot', { member: aMachine, file: z.string(), bits: bitList })({
   does: 'flips the given bits of what is durable of a file (bit 0 is the lowest of byte 0). A story may let the place be drawn; the list has the place, not the draw',
   permits(world, action) {
     const files = world.machine(action.member).disk.durableFiles();
     const bytes = files.find(({ path }) => path === action.file)?.bytes ?? 0;
     return action.bits.some((bit) => bit < bytes * 8);
   },
-  harms: (_, action) => ({ kinds: [rotOf(action.file)], members: [action.member] }),
-  act: (world, action, cause) =>
+  harms: (world, action) => ({
+    kinds: [rotOf(action.file, world.diskPolicy(action.member))],
+    members: [action.member],
+  }),
+  apply: (world, action, cause) =>
     world.changeDisk(action.member, cause, (changed) => {
       for (const bit of action.bits) changed.flipBit(action.file, bit);
     }),
-  sentence: ({ bits, file, member }, nameOf) =>
-    `flip ${bits.length === 1 ? `bit ${bits.join('')}` : `bits ${bits.join(', ')}`} of ${file} on ${nameOf(member)}`,
-  flag(actions) {
-    const [{ bits, file }] = actions;
-    const what = bits.length === 1 ? `a bit of ${file} flips` : `${bits.length} bits of ${file} flip`;
-    return { long: `${what} on ${namesIn(actions)}`, short: `bit rot ${namesIn(actions)}` };
+  describe: (action, nameOf) => {
+    const { bits, file } = action;
+    return bits.length === 1
+      ? msg('fault/flip-bit', 'flip bit {bits} of {file} on {machine}', {
+          bits,
+          file,
+          machine: nameOf(action.member),
+        })
+      : msg('fault/flip-bits', 'flip bits {bits} of {file} on {machine}', {
+          bits,
+          file,
+          machine: nameOf(action.member),
+        });
   },
-  milder: (action) => (action.bits.length < 2 ? [] : action.bits.map((bit) => ({ ...action, bits: [bit] }))),
-  line: () => null,
+  flag: (actions, nameOf) => {
+    const [{ bits, file }] = actions;
+    return flagOf(
+      bits.length === 1
+        ? msg('fault/flip-bit-flag', 'a bit of {file} flips on {machines}', {
+            file,
+            machines: namesIn(actions, nameOf),
+          })
+        : msg('fault/flip-bits-flag', '{count} bits of {file} flip on {machines}', {
+            file,
+            machines: namesIn(actions, nameOf),
+            count: bits.length,
+          }),
+      msg('fault/bit-rot-short', 'bit rot {machines}', { machines: namesIn(actions, nameOf) }),
+    );
+  },
+  shrink: (action) => (action.bits.length < 2 ? [] : action.bits.map((bit) => ({ ...action, bits: [bit] }))),
   verbs: {
     /** Flips bits in one sector of what is durable: of a file, or of any in a folder. False if there is none, or the atlas forbids it. */
-    rotDisk(this: Nemesis, member: number, place: RotPlace = {}): boolean {
-      const drawn = drawBits(this.disk(member).durableFiles(), place, this.random);
+    rotDisk(this: VerbHost, member: MachineRef, place: RotPlace = {}): boolean {
+      checkInput(rotPlace, place, 'rotDisk');
+      const drawn = drawBits(
+        this.disk(member).durableFiles(),
+        { ...place, under: place.under ?? this.mediaFolder(member) },
+        this.random,
+      );
       return drawn !== null && this.intervene({ kind: 'diskRot', member, ...drawn });
     },
   },
@@ -364,21 +465,18 @@ const diskRot = fault('diskRot', { member: aMember, file: aText, bits: bitList }
 // --- other disks in their places
 
 /** A process that stopped by itself leaves a machine that runs, and a page cache. */
-function switchOff(nemesis: Nemesis, member: number): void {
+function switchOff(nemesis: VerbHost, member: MachineRef): void {
   if (!nemesis.isUp(member) && nemesis.disk(member).hasUnsynced()) {
     nemesis.intervene({ kind: 'crash', member, mode: 'drop' });
   }
 }
 
-const pair: Field<readonly [number, number]> = {
-  expects: (value, run) => {
-    const fits =
-      Array.isArray(value) && value.length === 2 && value.every((each) => isUpTo(each, run.machines));
-    return fits ? null : `two numbers of members (${membersText(run)})`;
-  },
-  moved(value, { endpoints }) {
-    const [one, two] = value.map((each) => endpoints.get(each));
-    return one === undefined || two === undefined ? undefined : [one, two];
+const pair: Reference<readonly [number, number], MachineList> = {
+  schema: z.tuple([z.int(), z.int()]),
+  target: 'machine',
+  replace(value, mapper) {
+    const machines = mapper.many(value) ?? [];
+    return machines.length < 2 ? undefined : (machines as readonly [number, number]);
   },
 };
 
@@ -386,17 +484,30 @@ const diskSwap = fault('diskSwap', { members: pair })({
   does: "puts the disks of two members that are down into each other's machines; once more puts them back",
   permits: (world, { members: [one, two] }) =>
     one !== two && [one, two].every((each) => isQuiet(world.machine(each))),
-  harms: (world, { members }) => (world.areSwapped(members) ? null : { kinds: ['swap'], members }),
-  act: (world, action, cause) => world.swapDisks(action.members, cause),
-  sentence: (action, nameOf) => `swap the disks of ${action.members.map(nameOf).join(' and ')}`,
-  flag([{ members }]) {
-    const [one, two] = members;
-    return { long: `disks of n${one} and n${two} change places`, short: `swap n${one} n${two}` };
+  harms: (world, { members }) =>
+    world.diskPolicy(members[0]).areSwapped?.(...members) === true ? null : { kinds: ['swap'], members },
+  apply: (world, { members: [one, two] }, cause) => {
+    for (const each of [one, two]) world.machine(each).cause = cause;
+    world.machine(one).disk.swapWith(world.machine(two).disk);
+    world.diskPolicy(one).swapped?.(one, two);
   },
+  describe: ({ members }, nameOf) =>
+    msg('fault/disk-swap', 'swap the disks of {one} and {two}', {
+      one: nameOf(members[0]),
+      two: nameOf(members[1]),
+    }),
+  flag: ([{ members }], nameOf) =>
+    flagOf(
+      msg('fault/disk-swap-flag', 'disks of {one} and {two} change places', {
+        one: nameOf(members[0]),
+        two: nameOf(members[1]),
+      }),
+      msg('fault/disk-swap-short', 'swap {one} {two}', { one: nameOf(members[0]), two: nameOf(members[1]) }),
+    ),
   line: (action) => `swapDisks(${action.members.join(', ')})`,
   verbs: {
     /** Puts the disks of two members that are down into each other's machines. False if one runs, or the atlas forbids it. */
-    swapDisks(this: Nemesis, one: number, two: number): boolean {
+    swapDisks(this: VerbHost, one: MachineRef, two: MachineRef): boolean {
       for (const each of [one, two]) switchOff(this, each);
       return this.intervene({ kind: 'diskSwap', members: [one, two] });
     },
@@ -408,42 +519,30 @@ function isQuiet({ isUp, booting, disk: own }: Machine): boolean {
   return !isUp && !booting && !own.hasUnsynced();
 }
 
-const diskWipe = fault('diskWipe', { member: aMember })({
+const diskWipe = fault('diskWipe', { member: aMachine })({
   does: 'gives a member that is down an empty disk',
   permits: (world, action) => isQuiet(world.machine(action.member)),
   harms: (_, action) => ({ kinds: ['emptied'], members: [action.member] }),
-  act: (world, action, cause) => world.wipeDisk(action.member, cause),
-  sentence: (action, nameOf) => `wipe the disk of ${nameOf(action.member)}`,
-  flag: (actions) => ({
-    long: `disk of ${namesIn(actions)} is replaced by an empty one`,
-    short: `wipe ${namesIn(actions)}`,
-  }),
+  apply: (world, { member }, cause) =>
+    world.changeDisk(member, cause, (changed) => {
+      changed.wipe();
+      world.diskPolicy(member).wiped?.(member);
+    }),
+  describe: (action, nameOf) =>
+    msg('fault/disk-wipe', 'wipe the disk of {machine}', { machine: nameOf(action.member) }),
+  flag: (actions, nameOf) =>
+    flagOf(
+      msg('fault/disk-wipe-flag', 'disk of {machines} is replaced by an empty one', {
+        machines: namesIn(actions, nameOf),
+      }),
+      msg('fault/disk-wipe-short', 'wipe {machines}', { machines: namesIn(actions, nameOf) }),
+    ),
   line: (action) => `wipeDisk(${action.member})`,
   verbs: {
     /** Gives a member that is down an empty disk. False if it runs, or the atlas forbids it. */
-    wipeDisk(this: Nemesis, member: number): boolean {
+    wipeDisk(this: VerbHost, member: MachineRef): boolean {
       switchOff(this, member);
       return this.intervene({ kind: 'diskWipe', member });
-    },
-  },
-});
-
-const atlas = fault('atlas', { mode: oneOf<AtlasMode>('recoverable', 'unrestricted') })({
-  does: '`recoverable` (as every run begins) or `unrestricted`: which disk faults are let through from now on',
-  act: (world, action) => world.setAtlas(action.mode),
-  sentence: (action) =>
-    action.mode === 'unrestricted'
-      ? 'let any disk fault through from now on'
-      : 'let only disk faults through that can be recovered from',
-  flag: ([{ mode }]) => ({
-    long: mode === 'unrestricted' ? 'any disk fault from now on' : 'only disk faults to recover from',
-    short: mode,
-  }),
-  line: (action) => (action.mode === 'unrestricted' ? 'unrestricted()' : null),
-  verbs: {
-    /** From now on any disk fault goes, also beyond what can be recovered from; safety is judged as far as Raft still promises it. */
-    unrestricted(this: Nemesis): void {
-      this.intervene({ kind: 'atlas', mode: 'unrestricted' });
     },
   },
 });
@@ -456,5 +555,4 @@ export const diskFaultRecords = [
   diskRot,
   diskSwap,
   diskWipe,
-  atlas,
 ] as const;

@@ -3,43 +3,37 @@
  * link can do to a message stands in sim/world/network.ts; here is what a nemesis does to links:
  *
  *     cut, hold             from now on, some or all sorts of messages    until `mend` or `heal`
- *     letThrough, repeat    once, now
- *     forge                 once, now: somebody in the network brings what he recorded to whom he likes
+ *     letThrough            once, now
  *     links, link           how they behave from now on                   until the next one; `link` with no settings ends its own
  *     clog                  nothing arrives for a time
  */
+import * as z from 'zod';
 import { nsPerMs } from '../../core/limits.ts';
+import { type MessageTypeName, messageTypeNames } from '../../core/raft/message_names.ts';
+import { checkInput, wholeNumber } from '../base/input.ts';
+import { msg, type StructuredMessage } from '../base/message.ts';
 import {
   allTraffic,
   defaultLinks,
+  type HeldMessage,
   type LinkParameters,
   type LinkSettings,
-  rememberedMessages,
   type TrafficSet,
 } from '../world/network.ts';
 import {
-  aMember,
   durationText,
-  endpoints,
   fault,
-  type Field,
+  flagOf,
   type FlagWords,
-  integer,
-  isRecord,
   memberNames,
-  members,
   milliseconds,
   type NameOf,
-  type Nemesis,
-  ns,
-  oneOf,
-  optional,
-  per10k,
   percent,
   type Target,
+  type VerbHost,
   withoutOne,
 } from './fault.ts';
-import { type MessageTypeName, messageTypeNames } from '../../core/raft/message_names.ts';
+import { aDuration, checkArguments, endpointList, type MachineList, nanoseconds, per10k } from './fields.ts';
 
 /** The named types and nothing else; everything if none are named. */
 export function trafficOf(types: readonly MessageTypeName[] | undefined): TrafficSet {
@@ -52,36 +46,46 @@ interface Ends {
   readonly to: readonly number[];
 }
 
-function eachLink(ends: Ends, visit: (from: number, to: number) => void): void {
+export function eachLink(ends: Ends, visit: (from: number, to: number) => void): void {
   for (const from of ends.from) for (const to of ends.to) if (from !== to) visit(from, to);
 }
 
+function sendOn(held: readonly HeldMessage[]): void {
+  for (const message of held) message.release();
+}
+
 /** `from n1 to n2, n3`. */
-function betweenWords({ from, to }: Ends, nameOf: NameOf): string {
-  return `from ${from.map(nameOf).join(', ')} to ${to.map(nameOf).join(', ')}`;
+export function describeLinks({ from, to }: Ends, nameOf: NameOf): StructuredMessage {
+  return msg('fault/from-to', 'from {from} to {to}', { from: from.map(nameOf), to: to.map(nameOf) });
 }
 
 /** `n1 → n2 n3`. */
-function arrow({ from, to }: Ends): string {
-  return `${memberNames(from)} \u2192 ${memberNames(to)}`;
+export function arrow({ from, to }: Ends, nameOf: NameOf): string {
+  return `${memberNames(from, nameOf)} \u2192 ${memberNames(to, nameOf)}`;
 }
 
 /** Both directions between two groups read as one cut between them. */
-function groupFlag(done: string, actions: readonly [Ends, ...Ends[]]): FlagWords {
+function groupFlag(
+  actions: readonly [Ends & { readonly only?: readonly string[] }, ...Ends[]],
+  nameOf: NameOf,
+  label: (what: string) => StructuredMessage,
+): FlagWords {
   const [first, second, ...rest] = actions;
-  const from = memberNames(first.from);
-  const to = memberNames(first.to);
-  const bothWays = second !== undefined && memberNames(second.from) === to && memberNames(second.to) === from;
-  if (bothWays && rest.length === 0) {
-    const alone = first.from.length <= first.to.length ? from : to;
-    return { long: `${done} ${from} | ${to}`, short: `${done} ${alone}` };
-  }
-  if (second === undefined) return { long: `${done} ${from} \u2192 ${to}`, short: `${done} ${from} \u2192` };
-  const groups = [...new Set(actions.map((action) => memberNames(action.from)))];
-  return { long: `${done} ${groups.join(' | ')}`, short: `${done} in ${groups.length}` };
+  const names = (ends: readonly number[]): string => memberNames(ends, nameOf);
+  const labelOf = (...parts: string[]): StructuredMessage =>
+    label([...(first.only ?? []), ...parts].join(' '));
+  const [from, to] = [names(first.from), names(first.to)];
+  if (second === undefined) return flagOf(labelOf(from, '\u2192', to), labelOf(from, '\u2192'));
+  if (rest.length === 0 && names(second.from) === to && names(second.to) === from)
+    return flagOf(labelOf(from, '|', to), labelOf(first.from.length <= first.to.length ? from : to));
+  const groups = [...new Set(actions.map((action) => names(action.from)))];
+  return flagOf(
+    labelOf(groups.join(' | ')),
+    msg('fault/in-groups', '{label}in {count}', { label: labelOf(''), count: groups.length }),
+  );
 }
 
-function fewerEnds<Action extends Ends>(action: Action): Action[] {
+export function fewerEnds<Action extends Ends>(action: Action): Action[] {
   const without = (ends: readonly number[]): number[][] =>
     ends.length < 2 ? [] : ends.map((_, i) => ends.filter((__, j) => j !== i));
   return [
@@ -96,26 +100,13 @@ function fewerTypes<Action extends { readonly only?: readonly MessageTypeName[] 
   return only.length < 2 ? [] : only.map((type) => ({ ...action, only: [type] }));
 }
 
-const messageTypes: Field<readonly MessageTypeName[]> = {
-  expects: (value) =>
-    Array.isArray(value) && value.length > 0 && value.every((each) => isMessageType(each))
-      ? null
-      : `a list of message types among ${messageTypeNames.join(', ')}`,
-};
+const messageTypes: z.ZodType<readonly MessageTypeName[]> = z.array(z.enum(messageTypeNames)).min(1);
 
 function isMessageType(value: unknown): value is MessageTypeName {
   return messageTypeNames.some((name) => name === value);
 }
 
-/** Proposals and snapshots travel over TCP and arrive once. */
-const repeatable: Field<MessageTypeName> = {
-  expects: (value) =>
-    isMessageType(value) && value !== 'MsgProp' && value !== 'MsgSnap'
-      ? null
-      : 'a message type that may come twice: any but MsgProp and MsgSnap',
-};
-
-const only = optional(messageTypes);
+const only = messageTypes.optional();
 
 /** What the page's menu offers to do to a link. */
 function linkOf({ from, to, type }: Extract<Target, { readonly kind: 'link' }>) {
@@ -124,72 +115,92 @@ function linkOf({ from, to, type }: Extract<Target, { readonly kind: 'link' }>) 
 
 // --- cuts and holds
 
-const cut = fault('cut', { from: endpoints, to: endpoints, only })({
+const cut = fault('cut', { from: endpointList, to: endpointList, only })({
   does: "drops what travels from the endpoints in `from` to those in `to`, also what is in flight; one direction only. With `only: ['MsgApp', ...]`, only raft messages of these types (etcd's names)",
-  act: ({ network }, action) => eachLink(action, (from, to) => network.cut(from, to, trafficOf(action.only))),
-  sentence: (action, nameOf) =>
+  apply: ({ network }, action) =>
+    eachLink(action, (from, to) => network.cut(from, to, trafficOf(action.only))),
+  describe: (action, nameOf) =>
     action.only === undefined
-      ? `cut the links ${betweenWords(action, nameOf)}`
-      : `cut off ${action.only.join(', ')} ${betweenWords(action, nameOf)}`,
-  flag: (actions) => groupFlag(['cut', ...(actions[0].only ?? [])].join(' '), actions),
-  milder: (action) => [...fewerEnds(action), ...fewerTypes(action)],
+      ? msg('fault/cut', 'cut the links {links}', { links: describeLinks(action, nameOf) })
+      : msg('fault/cut-types', 'cut off {types} {links}', {
+          links: describeLinks(action, nameOf),
+          types: action.only,
+        }),
+  flag: (actions, nameOf) =>
+    groupFlag(actions, nameOf, (what) => msg('fault/cut-flag', 'cut {what}', { what })),
+  shrink: (action) => [...fewerEnds(action), ...fewerTypes(action)],
   line: (action, literal) =>
     `cutOneWay(${literal(action.from)}, ${literal(action.to)}${action.only === undefined ? '' : `, ${literal(action.only)}`})`,
   verbs: {
     /** Drops what travels from `from` to `to`, or only raft messages of some types; the way back stays open. */
-    cutOneWay(
-      this: Nemesis,
-      from: readonly number[],
-      to: readonly number[],
-      types?: readonly MessageTypeName[],
-    ): void {
+    cutOneWay(this: VerbHost, from: MachineList, to: MachineList, types?: readonly MessageTypeName[]): void {
+      checkArguments('cutOneWay', { types }, { types: only });
       this.intervene({ kind: 'cut', from, to, ...(types === undefined ? {} : { only: types }) });
     },
   },
   menu(target) {
     if (target.kind !== 'link') return [];
     const { type, ...ends } = linkOf(target);
-    const all = ['drop', 'drop every message', { kind: 'cut', ...ends }] as const;
+    const all = ['drop', msg('fault/menu-drop', 'drop every message'), { kind: 'cut', ...ends }] as const;
     if (type === undefined) return [all];
-    return [all, ['drop-type', `drop every ${type}`, { kind: 'cut', ...ends, only: [type] }]];
+    return [
+      all,
+      [
+        'drop-type',
+        msg('fault/menu-drop-type', 'drop every {type}', { type }),
+        { kind: 'cut', ...ends, only: [type] },
+      ],
+    ];
   },
 });
 
-const hold = fault('hold', { from: endpoints, to: endpoints, only })({
+const hold = fault('hold', { from: endpointList, to: endpointList, only })({
   does: 'keeps messages back on these links; `only` as above',
-  act: ({ network }, action) =>
+  apply: ({ network }, action) =>
     eachLink(action, (from, to) => network.startHolding(from, to, trafficOf(action.only))),
-  sentence: (action, nameOf) =>
-    `hold back ${action.only?.join(', ') ?? 'what goes'} ${betweenWords(action, nameOf)}`,
-  flag: (actions) => groupFlag(['hold', ...(actions[0].only ?? [])].join(' '), actions),
-  milder: (action) => [...fewerEnds(action), ...fewerTypes(action)],
+  describe: (action, nameOf) =>
+    action.only === undefined
+      ? msg('fault/hold', 'hold back what goes {links}', { links: describeLinks(action, nameOf) })
+      : msg('fault/hold-types', 'hold back {types} {links}', {
+          links: describeLinks(action, nameOf),
+          types: action.only,
+        }),
+  flag: (actions, nameOf) =>
+    groupFlag(actions, nameOf, (what) => msg('fault/hold-flag', 'hold {what}', { what })),
+  shrink: (action) => [...fewerEnds(action), ...fewerTypes(action)],
   line: (action, literal) =>
     `hold(${literal(action.from)}, ${literal(action.to)}${action.only === undefined ? '' : `, ${literal(action.only)}`})`,
   verbs: {
     /** Keeps messages from `from` to `to` back, or only raft messages of some types, until `release` or `heal`. */
-    hold(
-      this: Nemesis,
-      from: readonly number[],
-      to: readonly number[],
-      types?: readonly MessageTypeName[],
-    ): void {
+    hold(this: VerbHost, from: MachineList, to: MachineList, types?: readonly MessageTypeName[]): void {
+      checkArguments('hold', { types }, { types: only });
       this.intervene({ kind: 'hold', from, to, ...(types === undefined ? {} : { only: types }) });
     },
   },
   menu(target) {
     if (target.kind !== 'link') return [];
     const { type, ...ends } = linkOf(target);
-    const all = ['hold', 'hold messages back', { kind: 'hold', ...ends }] as const;
+    const all = ['hold', msg('fault/menu-hold', 'hold messages back'), { kind: 'hold', ...ends }] as const;
     if (type === undefined) return [all];
-    return [all, ['hold-type', `hold every ${type}`, { kind: 'hold', ...ends, only: [type] }]];
+    return [
+      all,
+      [
+        'hold-type',
+        msg('fault/menu-hold-type', 'hold every {type}', { type }),
+        { kind: 'hold', ...ends, only: [type] },
+      ],
+    ];
   },
 });
 
 /** What becomes of held messages: they go on as they were sent, or the last first, or not at all. */
 const releases = {
-  inOrder: { said: 'let through', flag: 'let through' },
-  reversed: { said: 'let through, the last first,', flag: 'let through, last first' },
-  lost: { said: 'lose', flag: 'lose' },
+  inOrder: flagOf(msg('fault/release-in-order', 'let through')),
+  reversed: flagOf(
+    msg('fault/release-reversed', 'let through, the last first,'),
+    msg('fault/release-reversed-short', 'let through, last first'),
+  ),
+  lost: flagOf(msg('fault/release-lost', 'lose')),
 } as const;
 export type ReleaseOrder = keyof typeof releases;
 
@@ -203,33 +214,58 @@ export interface LetThroughChoice {
   readonly first?: number;
 }
 
-const letThrough = fault('letThrough', {
-  from: endpoints,
-  to: endpoints,
-  how: oneOf(...(Object.keys(releases) as ReleaseOrder[])),
+const choiceFields = {
+  how: z.enum(Object.keys(releases) as ReleaseOrder[]),
   only,
-  first: optional(integer(1)),
+  first: wholeNumber(1).optional(),
+};
+const letThroughChoice = z.strictObject(choiceFields).partial();
+
+const letThrough = fault('letThrough', {
+  from: endpointList,
+  to: endpointList,
+  ...choiceFields,
 })({
   does: 'what these links hold now goes on (`inOrder`, `reversed`) or is `lost`; all of it, or `only` some types, or the `first` so many of each link. The links go on holding',
-  act(world, action) {
+  apply(world, action) {
     const choice = { traffic: trafficOf(action.only), first: action.first ?? Infinity };
     eachLink(action, (from, to) => {
       const taken = world.network.takeHeld(from, to, choice);
-      if (action.how === 'lost') world.lose(taken);
-      else world.sendOn(action.how === 'reversed' ? taken.toReversed() : taken);
+      if (action.how === 'lost') for (const message of taken) message.lose();
+      else sendOn(action.how === 'reversed' ? taken.toReversed() : taken);
     });
   },
-  sentence(action, nameOf) {
-    const what = action.first === undefined ? 'what' : `the first ${action.first} that`;
+  describe: (action, nameOf) => {
+    const how = releases[action.how].long;
     const types = action.only === undefined ? '' : ` (${action.only.join(', ')})`;
-    return `${releases[action.how].said} ${what} is held ${betweenWords(action, nameOf)}${types}`;
+    return action.first === undefined
+      ? msg('fault/let-through', '{how} what is held {links}{types}', {
+          how,
+          links: describeLinks(action, nameOf),
+          types,
+        })
+      : msg('fault/let-through-first', '{how} the first {count} that is held {links}{types}', {
+          how,
+          links: describeLinks(action, nameOf),
+          types,
+          count: action.first,
+        });
   },
-  flag([action]) {
-    const short = releases[action.how].flag;
-    return { long: `${short}: ${action.only?.join(' ') ?? 'what is'} held ${arrow(action)}`, short };
+  flag: ([action], nameOf) => {
+    const how = releases[action.how].short;
+    return flagOf(
+      action.only === undefined
+        ? msg('fault/let-through-flag', '{how}: what is held {arrow}', { how, arrow: arrow(action, nameOf) })
+        : msg('fault/let-through-types-flag', '{how}: {types} held {arrow}', {
+            how,
+            arrow: arrow(action, nameOf),
+            types: action.only.join(' '),
+          }),
+      how,
+    );
   },
   repairs: (action) => action.how !== 'lost',
-  milder: (action) => [
+  shrink: (action) => [
     ...fewerEnds(action),
     ...(action.how === 'inOrder' ? [] : [{ ...action, how: 'inOrder' } as const]),
     ...fewerTypes(action),
@@ -240,12 +276,8 @@ const letThrough = fault('letThrough', {
   },
   verbs: {
     /** Sends on what is held from `from` to `to` now, and goes on holding what comes. */
-    letThrough(
-      this: Nemesis,
-      from: readonly number[],
-      to: readonly number[],
-      choice: LetThroughChoice = {},
-    ): void {
+    letThrough(this: VerbHost, from: MachineList, to: MachineList, choice: LetThroughChoice = {}): void {
+      checkInput(letThroughChoice, choice, 'letThrough');
       const { how = 'inOrder', ...rest } = choice;
       this.intervene({ kind: 'letThrough', from, to, how, ...rest });
     },
@@ -254,99 +286,38 @@ const letThrough = fault('letThrough', {
     if (target.kind !== 'link') return [];
     const { from, to } = linkOf(target);
     return [
-      ['let-through', 'let through what is held', { kind: 'letThrough', from, to, how: 'inOrder' }],
-      ['reverse', 'let through what is held, last first', { kind: 'letThrough', from, to, how: 'reversed' }],
-      ['lose', 'lose what is held', { kind: 'letThrough', from, to, how: 'lost' }],
+      [
+        'let-through',
+        msg('fault/menu-let-through', 'let through what is held'),
+        { kind: 'letThrough', from, to, how: 'inOrder' },
+      ],
+      [
+        'reverse',
+        msg('fault/menu-reverse', 'let through what is held, last first'),
+        { kind: 'letThrough', from, to, how: 'reversed' },
+      ],
+      [
+        'lose',
+        msg('fault/menu-lose-held', 'lose what is held'),
+        { kind: 'letThrough', from, to, how: 'lost' },
+      ],
     ];
   },
 });
 
-const repeat = fault('repeat', {
-  from: members,
-  to: members,
-  type: repeatable,
-  last: integer(1, rememberedMessages),
-})({
-  needsEtcd: true,
-  does: 'the last so many delivered messages of a type come once more, at once; a link remembers eight of each type. Not proposals and snapshots: they arrive once',
-  act(world, action) {
-    const type = messageTypeNames.indexOf(action.type);
-    eachLink(action, (from, to) => world.repeat(from, to, type, action.last));
-  },
-  sentence: (action, nameOf) =>
-    `deliver again the last ${action.last === 1 ? '' : `${action.last} `}${action.type} ${betweenWords(action, nameOf)}`,
-  flag: ([action]) => ({
-    long: `deliver again: last ${action.last} ${action.type} ${arrow(action)}`,
-    short: `repeat ${action.type}`,
-  }),
-  milder: (action) => [...fewerEnds(action), ...(action.last === 1 ? [] : [{ ...action, last: 1 }])],
-  line: (action, literal) =>
-    `repeat(${literal(action.from)}, ${literal(action.to)}, ${literal(action.type)}, ${action.last})`,
-  verbs: {
-    /** Delivers once more the last messages of a type that these links delivered (up to 8 of each link), at once. */
-    repeat(
-      this: Nemesis,
-      from: readonly number[],
-      to: readonly number[],
-      type: MessageTypeName,
-      last = 1,
-    ): void {
-      this.intervene({ kind: 'repeat', from, to, type, last });
-    },
-  },
-});
-
-const forge = fault('forge', {
-  from: aMember,
-  to: aMember,
-  type: repeatable,
-  last: integer(1, rememberedMessages),
-  reaches: aMember,
-  percent: integer(1, 100),
-})({
-  needsEtcd: true,
-  does: "somebody in the members' network recorded the last so many messages of a type and brings them now to `reaches`, whole or only the first `percent` of their bytes. He records, repeats, redirects and cuts; he can't write one: members believe what a peer says, as etcd's do, and TLS is there so that nobody else says it",
-  act: (world, action) => world.forge(action.from, action.to, messageTypeNames.indexOf(action.type), action),
-  sentence({ from, to, type, last, reaches, percent: share }, nameOf) {
-    const what = `the last ${last === 1 ? '' : `${last} `}${type} from ${nameOf(from)} to ${nameOf(to)}`;
-    return `forge: ${what} ${last === 1 ? 'comes' : 'come'} to ${nameOf(reaches)}${share === 100 ? '' : `, cut to ${share} %`}`;
-  },
-  flag: ([{ from, to, type, reaches, percent: share }]) => ({
-    long: `forged: ${type} n${from} \u2192 n${to} comes to n${reaches}${share === 100 ? '' : `, cut to ${share} %`}`,
-    short: `forged ${type}`,
-  }),
-  milder: (action) => [
-    ...(action.last === 1 ? [] : [{ ...action, last: 1 }]),
-    ...(action.percent === 100 ? [] : [{ ...action, percent: 100 }]),
-  ],
-  line: ({ from, to, type, last, reaches, percent: share }, literal) =>
-    `forge(${from}, ${to}, ${literal(type)}, ${literal({ last, reaches, percent: share })})`,
-  verbs: {
-    /** What `from` sent to `to` comes once more: to whom it was for or to somebody else, whole or cut. */
-    forge(
-      this: Nemesis,
-      from: number,
-      to: number,
-      type: MessageTypeName,
-      how: { readonly last?: number; readonly reaches?: number; readonly percent?: number } = {},
-    ): void {
-      const { last = 1, reaches = to, percent: share = 100 } = how;
-      this.intervene({ kind: 'forge', from, to, type, last, reaches, percent: share });
-    },
-  },
-});
-
-const mend = fault('mend', { from: endpoints, to: endpoints })({
+const mend = fault('mend', { from: endpointList, to: endpointList })({
   does: 'removes cuts and holds on the given links, and sends on what was held',
-  act: (world, action) => eachLink(action, (from, to) => world.sendOn(world.network.mend(from, to))),
-  sentence: (action, nameOf) => `mend the links ${betweenWords(action, nameOf)}`,
-  flag: (actions) => groupFlag('mend', actions),
+  apply: (world, action) => eachLink(action, (from, to) => sendOn(world.network.mend(from, to))),
+  describe: (action, nameOf) =>
+    msg('fault/mend', 'mend the links {links}', { links: describeLinks(action, nameOf) }),
+  flag: (actions, nameOf) =>
+    groupFlag(actions, nameOf, (what) => msg('fault/mend-flag', 'mend {what}', { what })),
   repairs: () => true,
-  milder: (action) => fewerEnds(action),
+  shrink: (action) => fewerEnds(action),
   line: (action, literal) => `release(${literal(action.from)}, ${literal(action.to)})`,
   verbs: {
     /** Mends these links: what they hold is sent on. */
-    release(this: Nemesis, from: readonly number[], to: readonly number[]): void {
+    release(this: VerbHost, from: MachineList, to: MachineList): void {
       this.intervene({ kind: 'mend', from, to });
     },
   },
@@ -357,29 +328,42 @@ const heal = fault(
   {},
 )({
   does: 'the same on all links',
-  act(world) {
-    for (const [from, to] of world.network.disturbed()) world.sendOn(world.network.mend(from, to));
+  apply(world) {
+    for (const [from, to] of world.network.disturbed()) sendOn(world.network.mend(from, to));
   },
   restores: ({ network }) => (network.disturbed().length > 0 ? [{ kind: 'heal' }] : []),
-  sentence: () => 'heal every link',
-  flag: () => ({ long: 'heal every link', short: 'heal' }),
+  describe: () => msg('fault/heal', 'heal every link'),
+  flag: () => flagOf(msg('fault/heal', 'heal every link'), msg('fault/heal-short', 'heal')),
   repairs: () => true,
   line: () => 'heal()',
   verbs: {
-    heal(this: Nemesis): void {
+    heal(this: VerbHost): void {
       this.intervene({ kind: 'heal' });
     },
   },
   menu: (target) =>
     target.kind === 'member' || target.kind === 'cluster'
-      ? [['heal', 'heal every link', { kind: 'heal' }]]
+      ? [['heal', msg('fault/menu-heal', 'heal every link'), { kind: 'heal' }]]
       : [],
 });
 
 // --- how links behave
 
-const chanceWords = (chance: number, what: string): string[] =>
-  chance === 0 ? [] : [`${what} ${percent(chance)}`];
+/** Describes the probabilities that are above zero. */
+function describeRates({
+  lossPer10k = 0,
+  duplicatePer10k = 0,
+  reorderPer10k = 0,
+  corruptPer10k = 0,
+}: LinkSettings): StructuredMessage[] {
+  return [
+    lossPer10k > 0 && msg('fault/loss-rate', 'lose {share}', { share: percent(lossPer10k) }),
+    duplicatePer10k > 0 &&
+      msg('fault/duplicate-rate', 'duplicate {share}', { share: percent(duplicatePer10k) }),
+    reorderPer10k > 0 && msg('fault/reorder-rate', 'reorder {share}', { share: percent(reorderPer10k) }),
+    corruptPer10k > 0 && msg('fault/corrupt-rate', 'corrupt {share}', { share: percent(corruptPer10k) }),
+  ].filter((each) => each !== false);
+}
 
 /** `LinkParameters` with delays in ms. */
 export interface LinksChange extends Partial<Omit<LinkParameters, 'delayMinNs' | 'delayMeanNs'>> {
@@ -387,42 +371,39 @@ export interface LinksChange extends Partial<Omit<LinkParameters, 'delayMinNs' |
   readonly delayMeanMs?: number;
 }
 
-const links = fault('links', {
-  lossPer10k: per10k,
-  duplicatePer10k: per10k,
-  reorderPer10k: per10k,
-  delayMinNs: ns,
-  delayMeanNs: ns,
-})({
+const rateFields = { lossPer10k: per10k, duplicatePer10k: per10k, reorderPer10k: per10k };
+const linksChange = z
+  .strictObject({ ...rateFields, delayMinMs: aDuration, delayMeanMs: aDuration })
+  .partial();
+
+const links = fault('links', { ...rateFields, delayMinNs: nanoseconds, delayMeanNs: nanoseconds })({
   does: "sets every link's loss, duplication and reordering (parts per 10,000 per message) and delay (minimum plus an exponential part)",
-  act: ({ network }, action) => network.setParameters(action),
+  apply: ({ network }, action) => network.setParameters(action),
   restores: ({ network, usualLinks }) =>
     network.hasParameters(usualLinks) ? [] : [{ kind: 'links', ...usualLinks }],
-  sentence(action) {
-    const { lossPer10k, duplicatePer10k, reorderPer10k, delayMinNs, delayMeanNs } = action;
-    const parts = [
-      ...chanceWords(lossPer10k, 'lose'),
-      ...chanceWords(duplicatePer10k, 'double'),
-      ...chanceWords(reorderPer10k, 'reorder'),
-      `delay from ${milliseconds(delayMinNs)}, on average ${milliseconds(delayMinNs + delayMeanNs)}`,
+  describe: (action) => {
+    const settings = [
+      ...describeRates(action),
+      msg('fault/delay-range', 'delay from {min}, on average {mean}', {
+        min: milliseconds(action.delayMinNs),
+        mean: milliseconds(action.delayMinNs + action.delayMeanNs),
+      }),
     ];
-    return `links: ${parts.join(', ')}`;
+    return msg('fault/links', 'links: {settings}', { settings });
   },
-  flag([action]) {
-    const { lossPer10k, duplicatePer10k, delayMeanNs } = action;
-    const parts = [
-      ...chanceWords(lossPer10k, 'lose'),
-      ...chanceWords(duplicatePer10k, 'duplicate'),
-      `delay ${durationText(delayMeanNs)}`,
+  flag: ([{ lossPer10k, duplicatePer10k, delayMeanNs }]) => {
+    const settings = [
+      ...describeRates({ lossPer10k, duplicatePer10k }),
+      msg('fault/delay', 'delay {time}', { time: durationText(delayMeanNs) }),
     ];
-    return {
-      long: `links: ${parts.join(', ')}`,
-      short: lossPer10k > 0 ? `lose ${percent(lossPer10k)}` : 'links',
-    };
+    return flagOf(
+      msg('fault/links', 'links: {settings}', { settings }),
+      lossPer10k > 0 ? settings[0] : msg('fault/links-short', 'links'),
+    );
   },
   repairs: (action) => action.lossPer10k === 0 && action.duplicatePer10k === 0,
   /** One parameter after the other as on a good network. */
-  milder(action) {
+  shrink(action) {
     const names = ['lossPer10k', 'duplicatePer10k', 'reorderPer10k', 'delayMinNs', 'delayMeanNs'] as const;
     return names
       .filter((name) => action[name] !== defaultLinks[name])
@@ -434,15 +415,20 @@ const links = fault('links', {
     return `links(${literal({ ...chances, ...delays })})`;
   },
   verbs: {
-    /** Changes every link from now on. Chances are per message, in parts per 10,000; delays in ms. */
-    links(this: Nemesis, change: LinksChange): void {
+    /**
+     * Changes every link from now on. An absent setting is that of the scenario's `links`, so `{}` restores
+     * them. Probabilities are per message, in parts per 10,000.
+     */
+    links(this: VerbHost, change: LinksChange): void {
+      checkInput(linksChange, change, 'links');
+      const usual = this.usualLinks;
       this.intervene({
         kind: 'links',
-        lossPer10k: change.lossPer10k ?? 0,
-        duplicatePer10k: change.duplicatePer10k ?? 0,
-        reorderPer10k: change.reorderPer10k ?? 500,
-        delayMinNs: Math.round((change.delayMinMs ?? 0.2) * nsPerMs),
-        delayMeanNs: Math.round((change.delayMeanMs ?? 0.8) * nsPerMs),
+        lossPer10k: change.lossPer10k ?? usual.lossPer10k,
+        duplicatePer10k: change.duplicatePer10k ?? usual.duplicatePer10k,
+        reorderPer10k: change.reorderPer10k ?? usual.reorderPer10k,
+        delayMinNs: Math.round((change.delayMinMs ?? usual.delayMinNs / nsPerMs) * nsPerMs),
+        delayMeanNs: Math.round((change.delayMeanMs ?? usual.delayMeanNs / nsPerMs) * nsPerMs),
       });
     },
   },
@@ -451,37 +437,40 @@ const links = fault('links', {
     const { reorderPer10k, delayMinNs, delayMeanNs } = defaultLinks;
     const usual = { reorderPer10k, delayMinNs, delayMeanNs, lossPer10k: 0, duplicatePer10k: 0 };
     return [
-      ['lossy', 'every link loses 10 %', { kind: 'links', ...usual, lossPer10k: 1000 }],
-      ['slow', 'every link takes 50 ms more', { kind: 'links', ...usual, delayMinNs: 50_000_000 }],
-      ['usual', 'links as usual', { kind: 'links', ...usual }],
+      [
+        'lossy',
+        msg('fault/menu-lossy-links', 'every link loses 10 %'),
+        { kind: 'links', ...usual, lossPer10k: 1000 },
+      ],
+      [
+        'slow',
+        msg('fault/menu-slow-links', 'every link takes 50 ms more'),
+        { kind: 'links', ...usual, delayMinNs: 50_000_000 },
+      ],
+      ['usual', msg('fault/menu-usual-links', 'links as usual'), { kind: 'links', ...usual }],
     ];
   },
 });
 
-/** The settings' names, each with the least that it may be. */
-const settingsMin: Readonly<Record<keyof LinkSettings, number>> = {
-  delayMinNs: 0,
-  delayMeanNs: 0,
-  lossPer10k: 0,
-  duplicatePer10k: 0,
-  reorderPer10k: 0,
-  corruptPer10k: 0,
-  bytesPerSecond: 1,
-  queueBytes: 0,
-};
+const perLinkFields = { corruptPer10k: per10k, bytesPerSecond: wholeNumber(1), queueBytes: wholeNumber(0) };
+const linkSettings = z
+  .strictObject({ ...links.fields, ...perLinkFields })
+  .partial() as z.ZodType<LinkSettings>;
+const linkChange = linksChange.extend(perLinkFields).partial();
 
-const linkSettings: Field<LinkSettings> = {
-  expects(value, run) {
-    if (!isRecord(value)) return 'an object of settings';
-    for (const [name, setting] of Object.entries(value)) {
-      if (!Object.hasOwn(settingsMin, name)) return `settings among ${Object.keys(settingsMin).join(', ')}`;
-      const low = settingsMin[name as keyof LinkSettings];
-      const expected = (name.endsWith('Per10k') ? per10k : integer(low)).expects(setting, run);
-      if (expected !== null) return `${name} to be ${expected}`;
-    }
-    return null;
-  },
-};
+function describeSettings(settings: LinkSettings): StructuredMessage[] {
+  const { delayMinNs, delayMeanNs, bytesPerSecond, queueBytes } = settings;
+  return [
+    ...describeRates(settings),
+    delayMinNs !== undefined &&
+      msg('fault/delay-min', 'delay from {time}', { time: durationText(delayMinNs) }),
+    delayMeanNs !== undefined &&
+      msg('fault/delay-mean', '{time} more on average', { time: durationText(delayMeanNs) }),
+    bytesPerSecond !== undefined &&
+      msg('fault/bandwidth', '{bytesPerSecond} bytes per second', { bytesPerSecond }),
+    queueBytes !== undefined && msg('fault/queue', 'queue {queueBytes} bytes', { queueBytes }),
+  ].filter((each) => each !== false);
+}
 
 /** `LinkSettings` with delays in ms. */
 export interface LinkChange extends Omit<LinkSettings, 'delayMinNs' | 'delayMeanNs'> {
@@ -489,45 +478,31 @@ export interface LinkChange extends Omit<LinkSettings, 'delayMinNs' | 'delayMean
   readonly delayMeanMs?: number;
 }
 
-const link = fault('link', { from: endpoints, to: endpoints, settings: linkSettings })({
+const link = fault('link', { from: endpointList, to: endpointList, settings: linkSettings })({
   does: 'gives directed links settings of their own: any of the above, `corruptPer10k`, `bytesPerSecond`, `queueBytes`. What is left out is as everywhere; `{}` ends all',
-  act: ({ network }, action) => eachLink(action, (from, to) => network.setLink(from, to, action.settings)),
+  apply: ({ network }, action) => eachLink(action, (from, to) => network.setLink(from, to, action.settings)),
   restores: ({ network, endpoints: all }) =>
     network.hasOwnSettings() ? [{ kind: 'link', from: all, to: all, settings: {} }] : [],
-  sentence(action, nameOf) {
-    const { delayMinNs, delayMeanNs, bytesPerSecond, queueBytes, ...chances } = action.settings;
-    const words = [
-      ...chanceWords(chances.lossPer10k ?? 0, 'lose'),
-      ...chanceWords(chances.duplicatePer10k ?? 0, 'double'),
-      ...chanceWords(chances.reorderPer10k ?? 0, 'reorder'),
-      ...chanceWords(chances.corruptPer10k ?? 0, 'corrupt'),
-      ...(delayMinNs === undefined ? [] : [`delay from ${milliseconds(delayMinNs)}`]),
-      ...(delayMeanNs === undefined ? [] : [`${milliseconds(delayMeanNs)} more on average`]),
-      ...(bytesPerSecond === undefined ? [] : [`${bytesPerSecond} bytes per second`]),
-      ...(queueBytes === undefined ? [] : [`a queue of ${queueBytes} bytes`]),
-    ];
-    return `links ${betweenWords(action, nameOf)}: ${words.length === 0 ? 'as all others' : words.join(', ')}`;
+  describe: (action, nameOf) => {
+    const settings = describeSettings(action.settings);
+    return settings.length === 0
+      ? msg('fault/link-usual', 'links {links}: as all others', { links: describeLinks(action, nameOf) })
+      : msg('fault/link', 'links {links}: {settings}', { links: describeLinks(action, nameOf), settings });
   },
-  flag([action]) {
-    const { delayMinNs, delayMeanNs, bytesPerSecond, queueBytes, ...chances } = action.settings;
-    const chance = (each: number | undefined, what: string): string[] =>
-      each === undefined ? [] : [`${what} ${percent(each)}`];
-    const words = [
-      ...chance(chances.lossPer10k, 'lose'),
-      ...chance(chances.duplicatePer10k, 'duplicate'),
-      ...chance(chances.reorderPer10k, 'reorder'),
-      ...chance(chances.corruptPer10k, 'corrupt'),
-      ...(delayMinNs === undefined ? [] : [`delay from ${durationText(delayMinNs)}`]),
-      ...(delayMeanNs === undefined ? [] : [`delay ${durationText(delayMeanNs)}`]),
-      ...(bytesPerSecond === undefined ? [] : [`${bytesPerSecond} bytes/s`]),
-      ...(queueBytes === undefined ? [] : [`queue ${queueBytes} bytes`]),
-    ];
-    return words.length === 0
-      ? { long: `links ${arrow(action)} are as all others`, short: 'usual links' }
-      : { long: `links ${arrow(action)}: ${words.join(', ')}`, short: words[0] ?? '' };
+  flag: ([action], nameOf) => {
+    const settings = describeSettings(action.settings);
+    return settings.length === 0
+      ? flagOf(
+          msg('fault/link-usual-flag', 'links {arrow} are as all others', { arrow: arrow(action, nameOf) }),
+          msg('fault/link-usual-short', 'usual links'),
+        )
+      : flagOf(
+          msg('fault/link-flag', 'links {arrow}: {settings}', { arrow: arrow(action, nameOf), settings }),
+          settings[0],
+        );
   },
   repairs: (action) => Object.keys(action.settings).length === 0,
-  milder: (action) => [
+  shrink: (action) => [
     ...withoutOne(action.settings).map((settings) => ({ ...action, settings })),
     ...fewerEnds(action),
   ],
@@ -545,7 +520,8 @@ const link = fault('link', { from: endpoints, to: endpoints, settings: linkSetti
      * Gives these directed links settings of their own, in place of those they had: what is left out is as on all other links, so `{}`
      * ends all. Chances are per message, in parts per 10,000; delays in ms.
      */
-    link(this: Nemesis, from: readonly number[], to: readonly number[], change: LinkChange): void {
+    link(this: VerbHost, from: MachineList, to: MachineList, change: LinkChange): void {
+      checkInput(linkChange, change, 'link');
       const { delayMinMs, delayMeanMs, ...rest } = change;
       const settings: LinkSettings = {
         ...rest,
@@ -560,34 +536,51 @@ const link = fault('link', { from: endpoints, to: endpoints, settings: linkSetti
     const { from, to } = linkOf(target);
     const settings = (own: LinkSettings) => ({ kind: 'link', from, to, settings: own }) as const;
     return [
-      ['delay', 'delay by 200 ms', settings({ delayMinNs: 200_000_000 })],
-      ['loss', 'lose 30 %', settings({ lossPer10k: 3000 })],
-      ['repeat', 'deliver every second message twice', settings({ duplicatePer10k: 5000 })],
+      ['delay', msg('fault/menu-delay', 'delay by 200 ms'), settings({ delayMinNs: 200_000_000 })],
+      ['loss', msg('fault/menu-loss', 'lose 30 %'), settings({ lossPer10k: 3000 })],
+      [
+        'repeat',
+        msg('fault/menu-duplicate', 'deliver every second message twice'),
+        settings({ duplicatePer10k: 5000 }),
+      ],
     ];
   },
 });
 
-const clog = fault('clog', { from: endpoints, to: endpoints, forNs: ns })({
+const clog = fault('clog', { from: endpointList, to: endpointList, forNs: nanoseconds })({
   does: 'what is sent on these links arrives when the time is over, in its order; 0 ends it',
-  act: ({ network, nowNs }, action) =>
+  apply: ({ network, nowNs }, action) =>
     eachLink(action, (from, to) => network.clog(from, to, nowNs + action.forNs)),
   restores: ({ network, nowNs, endpoints: all }) =>
     network.isClogged(nowNs) ? [{ kind: 'clog', from: all, to: all, forNs: 0 }] : [],
-  sentence: (action, nameOf) =>
+  describe: (action, nameOf) =>
     action.forNs === 0
-      ? `unclog the links ${betweenWords(action, nameOf)}`
-      : `clog the links ${betweenWords(action, nameOf)}: nothing arrives for ${milliseconds(action.forNs)}`,
-  flag: ([action]) =>
+      ? msg('fault/unclog', 'unclog the links {links}', { links: describeLinks(action, nameOf) })
+      : msg('fault/clog', 'clog the links {links}: nothing arrives for {time}', {
+          links: describeLinks(action, nameOf),
+          time: milliseconds(action.forNs),
+        }),
+  flag: ([action], nameOf) =>
     action.forNs === 0
-      ? { long: `links ${arrow(action)} are clogged no more`, short: 'unclog' }
-      : { long: `links ${arrow(action)} are clogged for ${durationText(action.forNs)}`, short: 'clog' },
+      ? flagOf(
+          msg('fault/unclog-flag', 'links {arrow} are clogged no more', { arrow: arrow(action, nameOf) }),
+          msg('fault/unclog-short', 'unclog'),
+        )
+      : flagOf(
+          msg('fault/clog-flag', 'links {arrow} are clogged for {time}', {
+            arrow: arrow(action, nameOf),
+            time: durationText(action.forNs),
+          }),
+          msg('fault/clog-short', 'clog'),
+        ),
   repairs: (action) => action.forNs === 0,
-  milder: (action) => fewerEnds(action),
+  shrink: (action) => fewerEnds(action),
   line: (action, literal) =>
     `clog(${literal(action.from)}, ${literal(action.to)}, ${action.forNs / nsPerMs})`,
   verbs: {
     /** Delays everything on these directed links: what is sent from now on arrives when the time is over, in its order. */
-    clog(this: Nemesis, from: readonly number[], to: readonly number[], forMs: number): void {
+    clog(this: VerbHost, from: MachineList, to: MachineList, forMs: number): void {
+      checkArguments('clog', { forMs }, { forMs: aDuration });
       this.intervene({ kind: 'clog', from, to, forNs: Math.round(forMs * nsPerMs) });
     },
   },
@@ -596,11 +589,11 @@ const clog = fault('clog', { from: endpoints, to: endpoints, forNs: ns })({
       ? [
           [
             'clog',
-            'clog for 1 s',
+            msg('fault/menu-clog', 'clog for 1 s'),
             { kind: 'clog', from: [target.from], to: [target.to], forNs: 1_000_000_000 },
           ],
         ]
       : [],
 });
 
-export const networkFaults = [cut, hold, letThrough, repeat, forge, mend, heal, links, link, clog] as const;
+export const networkFaults = [cut, hold, letThrough, mend, heal, links, link, clog] as const;

@@ -1,64 +1,67 @@
 /**
- * Faults of processes: their lives (crash, stop, pause), the program that they run, and what a person with etcdctl asks of the cluster.
+ * Faults of processes: power loss, SIGKILL, SIGTERM, pause and restart.
  *
  * A power loss ends the process at once and leaves of the un-synced writes what `mode` says. SIGTERM ends it when everything is on its disk.
  * SIGKILL ends it at once, and the next one finds in the page cache what a later power loss may still take.
- * A paused process keeps its place: what comes meanwhile is handled when it goes on, in order. A failpoint is a power loss at a named place
- * in the program.
+ * A paused process keeps its place: what comes meanwhile is handled when it goes on, in order.
  */
-import type { BugId } from '../../core/bugs.ts';
+import * as z from 'zod';
+import { msg } from '../base/message.ts';
 import type { CrashMode, DamageKind } from '../world/disk/faults.ts';
-import {
-  aMember,
-  aText,
-  boolean,
-  fault,
-  type Field,
-  flagText,
-  integer,
-  namesIn,
-  type Nemesis,
-  oneOf,
-  optional,
-  type Target,
-} from './fault.ts';
+import { type DiskView, fault, flagOf, namesIn, type Target, type VerbHost } from './fault.ts';
+import { aMachine, checkArguments, type MachineRef } from './fields.ts';
 
 const crashed = {
-  keep: { said: 'unsynced writes survive', flag: 'unsynced writes survive' },
-  drop: { said: 'unsynced writes are lost', flag: 'unsynced writes are lost' },
-  tear: { said: 'unsynced writes are torn', flag: 'unsynced writes are torn' },
-  random: { said: 'unsynced writes are kept, lost or torn', flag: 'some unsynced writes survive' },
+  keep: msg('fault/unsynced-kept', 'unsynced writes survive'),
+  drop: msg('fault/unsynced-lost', 'unsynced writes are lost'),
+  tear: msg('fault/unsynced-torn', 'unsynced writes are torn'),
+  random: msg('fault/unsynced-random', 'unsynced writes are kept, lost or torn'),
 } as const satisfies Readonly<Record<CrashMode, object>>;
 
 const crashModes = Object.keys(crashed) as CrashMode[];
+export const aCrashMode = z.enum(crashModes);
+
+/** Whether a power loss would change the disk. A machine keeps its page cache when its process ends. */
+function hasVolatileState(disk: DiskView): boolean {
+  return disk.hasUnsynced() || disk.hidesLoss;
+}
 
 /** The member that was pointed at, if its process runs or is paused; else 0. */
-function runningOf(target: Target): number {
+export function runningOf(target: Target): number {
   return target.kind === 'member' && target.life !== 'down' ? target.member : 0;
 }
 
-const crash = fault('crash', { member: aMember, mode: oneOf(...crashModes), closes: optional(boolean) })({
-  does: 'power loss: the process is gone at once; `mode` decides about un-synced writes. With `closes` its machine lives on, and tells who watches there at once',
-  act(world, action, cause) {
+const crash = fault('crash', { member: aMachine, mode: aCrashMode, closes: z.boolean().optional() })({
+  does: 'power loss: the process is gone at once; `mode` decides about un-synced writes. `keep` makes them durable, so it is not SIGKILL: that is `kill`. With `closes`, peers see its connections close',
+  apply(world, action, cause) {
     const machine = world.machine(action.member);
     const { disk, isUp, booting } = machine;
-    if (action.closes === true) machine.closeStreams?.();
-    // A machine whose process has stopped by itself still has a page cache to lose.
-    if (isUp || booting || disk.hasUnsynced() || disk.hidesLoss) machine.crash(action.mode, cause);
+    if (action.closes === true) machine.closeStreams();
+    if (isUp || booting || hasVolatileState(disk)) machine.crash(action.mode, cause);
   },
-  sentence: (action, nameOf) => `crash ${nameOf(action.member)}, ${crashed[action.mode].said}`,
-  flag: (actions) => {
-    const short = `crash ${namesIn(actions)}`;
-    return { long: `${short}: ${crashed[actions[0].mode].flag}`, short };
+  describe: (action, nameOf) =>
+    msg('fault/crash', 'crash {machine}, {outcome}', {
+      machine: nameOf(action.member),
+      outcome: crashed[action.mode],
+    }),
+  flag: (actions, nameOf) => {
+    const [{ mode }] = actions;
+    const outcome =
+      mode === 'random' ? msg('fault/unsynced-some', 'some unsynced writes survive') : crashed[mode];
+    return flagOf(
+      msg('fault/crash-flag', 'crash {machines}: {outcome}', { machines: namesIn(actions, nameOf), outcome }),
+      msg('fault/crash-short', 'crash {machines}', { machines: namesIn(actions, nameOf) }),
+    );
   },
-  milder: (action) =>
+  shrink: (action) =>
     crashModes.slice(0, crashModes.indexOf(action.mode)).map((mode) => ({ ...action, mode })),
   line: (action, literal) =>
     `crash(${action.member}, ${literal(action.mode)}${action.closes === true ? ', true' : ''})`,
   verbs: {
-    /** On a disk that has lied nothing is torn: half of a database that was never durable is a wrong state, not an old one. */
-    crash(this: Nemesis, member: number, mode: CrashMode = 'random', closes = false): void {
-      if (!this.isUp(member)) return;
+    /** Power loss. For SIGKILL, use `kill`. On a disk that has lied nothing is torn: half of a database that was never durable is a wrong state, not an old one. */
+    crash(this: VerbHost, member: MachineRef, mode: CrashMode = 'random', closes = false): void {
+      checkArguments('crash', { mode, closes }, { mode: aCrashMode, closes: z.boolean() });
+      if (!this.isUp(member) && !hasVolatileState(this.disk(member))) return;
       const whole = this.disk(member).hasLied && mode !== 'keep' ? 'drop' : mode;
       this.intervene({ kind: 'crash', member, mode: whole, ...(closes ? { closes } : {}) });
     },
@@ -68,17 +71,20 @@ const crash = fault('crash', { member: aMember, mode: oneOf(...crashModes), clos
     if (member === 0) return [];
     return [
       [
-        'crash',
-        'crash: the process ends, the page cache survives',
-        { kind: 'crash', member, mode: 'keep', closes: true },
+        'power',
+        msg('fault/menu-power-loss', 'power loss: unsynced writes are lost'),
+        { kind: 'crash', member, mode: 'drop' },
       ],
-      ['power', 'power loss: unsynced writes are lost', { kind: 'crash', member, mode: 'drop' }],
-      ['tear', 'power loss: unsynced writes are torn', { kind: 'crash', member, mode: 'tear' }],
+      [
+        'tear',
+        msg('fault/menu-tear', 'power loss: unsynced writes are torn'),
+        { kind: 'crash', member, mode: 'tear' },
+      ],
     ];
   },
 });
 
-const restart = fault('restart', { member: aMember })({
+const restart = fault('restart', { member: aMachine })({
   does: 'starts the process 20 ms later, from what its disk has',
   /** A page cache that hides a loss, and an empty disk, make a member forget what it acknowledged. */
   harms(world, action) {
@@ -86,15 +92,16 @@ const restart = fault('restart', { member: aMember })({
     if (isUp || booting) return null;
     const kinds: DamageKind[] = [];
     if (disk.hidesLoss) kinds.push('hiddenLoss');
-    if (world.isWiped(action.member)) kinds.push('wipe');
+    if (world.diskPolicy(action.member).isWiped?.(action.member) === true) kinds.push('wipe');
     return kinds.length === 0 ? null : { kinds, members: [action.member] };
   },
-  act(world, action) {
+  apply(world, action) {
     const machine = world.machine(action.member);
     if (!machine.isUp && !machine.booting) machine.scheduleBoot();
   },
-  sentence: (action, nameOf) => `restart ${nameOf(action.member)}`,
-  flag: (actions) => flagText(`restart ${namesIn(actions)}`),
+  describe: (action, nameOf) => msg('fault/restart', 'restart {machine}', { machine: nameOf(action.member) }),
+  flag: (actions, nameOf) =>
+    flagOf(msg('fault/restart-flag', 'restart {machines}', { machines: namesIn(actions, nameOf) })),
   repairs: () => true,
   line: (action) => `restart(${action.member})`,
   verbs: {
@@ -102,7 +109,7 @@ const restart = fault('restart', { member: aMember })({
      * Starts a member that is down. False if it must stay down: its disk is empty. If a failed sync left lies in the page cache, the
      * machine is switched off and on before.
      */
-    restart(this: Nemesis, member: number): boolean {
+    restart(this: VerbHost, member: MachineRef): boolean {
       if (this.isUp(member)) return true;
       if (this.disk(member).hidesLoss) this.intervene({ kind: 'crash', member, mode: 'drop' });
       return this.intervene({ kind: 'restart', member });
@@ -110,215 +117,103 @@ const restart = fault('restart', { member: aMember })({
   },
   menu: (target) =>
     target.kind === 'member' && target.life === 'down'
-      ? [['restart', 'start', { kind: 'restart', member: target.member }]]
+      ? [['restart', msg('fault/menu-start', 'start'), { kind: 'restart', member: target.member }]]
       : [],
 });
 
-const pause = fault('pause', { member: aMember })({
+const pause = fault('pause', { member: aMachine })({
   does: 'the process stops; what comes meanwhile waits. Its disk goes on',
-  act(world, action, cause) {
+  apply(world, action, cause) {
     const machine = world.machine(action.member);
-    if (machine.isUp && !machine.paused) machine.pause(cause);
+    if (machine.acceptsSignals && !machine.paused) machine.pause(cause);
   },
-  sentence: (action, nameOf) => `pause ${nameOf(action.member)}`,
-  flag: (actions) => flagText(`pause ${namesIn(actions)}`),
+  describe: (action, nameOf) => msg('fault/pause', 'pause {machine}', { machine: nameOf(action.member) }),
+  flag: (actions, nameOf) =>
+    flagOf(msg('fault/pause-flag', 'pause {machines}', { machines: namesIn(actions, nameOf) })),
   line: (action) => `pause(${action.member})`,
   verbs: {
-    pause(this: Nemesis, member: number): void {
+    pause(this: VerbHost, member: MachineRef): void {
       if (this.isUp(member) && !this.isPaused(member)) this.intervene({ kind: 'pause', member });
     },
   },
   menu: (target) =>
     target.kind === 'member' && target.life === 'up'
-      ? [['pause', 'pause (SIGSTOP)', { kind: 'pause', member: target.member }]]
+      ? [['pause', msg('fault/menu-pause', 'pause (SIGSTOP)'), { kind: 'pause', member: target.member }]]
       : [],
 });
 
-const resume = fault('resume', { member: aMember })({
+const resume = fault('resume', { member: aMachine })({
   does: 'the process goes on; what came meanwhile is handled now, in order',
-  act(world, action, cause) {
+  apply(world, action, cause) {
     const machine = world.machine(action.member);
     if (machine.paused) machine.resume(cause);
   },
-  sentence: (action, nameOf) => `resume ${nameOf(action.member)}`,
-  flag: (actions) => flagText(`resume ${namesIn(actions)}`),
+  describe: (action, nameOf) => msg('fault/resume', 'resume {machine}', { machine: nameOf(action.member) }),
+  flag: (actions, nameOf) =>
+    flagOf(msg('fault/resume-flag', 'resume {machines}', { machines: namesIn(actions, nameOf) })),
   repairs: () => true,
   line: (action) => `resume(${action.member})`,
   verbs: {
-    resume(this: Nemesis, member: number): void {
+    resume(this: VerbHost, member: MachineRef): void {
       if (this.isPaused(member)) this.intervene({ kind: 'resume', member });
     },
   },
   menu: (target) =>
     target.kind === 'member' && target.life === 'paused'
-      ? [['resume', 'resume', { kind: 'resume', member: target.member }]]
+      ? [['resume', msg('fault/menu-resume', 'resume'), { kind: 'resume', member: target.member }]]
       : [],
 });
 
-const stop = fault('stop', { member: aMember })({
+const stop = fault('stop', { member: aMachine })({
   does: 'SIGTERM: the process ends when everything is on its disk (row `stopped`)',
-  permits: (world, action) => world.machine(action.member).isUp,
-  act: (world, action, cause) => world.machine(action.member).terminate(cause),
-  sentence: (action, nameOf) => `ask ${nameOf(action.member)} to end`,
-  flag: (actions) => flagText(`stop ${namesIn(actions)}`),
+  permits: (world, action) => world.machine(action.member).acceptsSignals,
+  apply: (world, action, cause) => world.machine(action.member).terminate(cause),
+  describe: (action, nameOf) => msg('fault/stop', 'ask {machine} to end', { machine: nameOf(action.member) }),
+  flag: (actions, nameOf) =>
+    flagOf(msg('fault/stop-flag', 'stop {machines}', { machines: namesIn(actions, nameOf) })),
   line: (action) => `stop(${action.member})`,
   verbs: {
     /** Asks the member's process to end (SIGTERM); it does when everything is on its disk. False if it does not run. */
-    stop(this: Nemesis, member: number): boolean {
+    stop(this: VerbHost, member: MachineRef): boolean {
       return this.intervene({ kind: 'stop', member });
     },
   },
   menu(target) {
     const member = runningOf(target);
-    return member === 0 ? [] : [['stop', 'stop gracefully (SIGTERM)', { kind: 'stop', member }]];
+    return member === 0
+      ? []
+      : [['stop', msg('fault/menu-stop', 'stop gracefully (SIGTERM)'), { kind: 'stop', member }]];
   },
 });
 
-const kill = fault('kill', { member: aMember })({
-  needsEtcd: true,
+const kill = fault('kill', { member: aMachine })({
   does: 'SIGKILL: un-synced writes stay un-synced',
-  permits: (world, action) => world.machine(action.member).isUp,
-  act: (world, action, cause) => world.machine(action.member).endAtOnce(cause),
-  sentence: (action, nameOf) => `kill ${nameOf(action.member)}`,
-  flag: (actions) => flagText(`kill ${namesIn(actions)}`),
+  permits: (world, action) => world.machine(action.member).acceptsSignals,
+  apply: (world, action, cause) => world.machine(action.member).endAtOnce(cause),
+  describe: (action, nameOf) => msg('fault/kill', 'kill {machine}', { machine: nameOf(action.member) }),
+  flag: (actions, nameOf) =>
+    flagOf(msg('fault/kill-flag', 'kill {machines}', { machines: namesIn(actions, nameOf) })),
   line: (action) => `kill(${action.member})`,
   verbs: {
     /** Ends the member's process at once; its machine goes on. False if it does not run. */
-    kill(this: Nemesis, member: number): boolean {
+    kill(this: VerbHost, member: MachineRef): boolean {
       return this.intervene({ kind: 'kill', member });
     },
   },
-});
-
-const failpoint = fault('failpoint', { member: aMember, site: aText, skip: integer(0) })({
-  needsEtcd: true,
-  does: 'the process ends, with power lost, at its next pass of a place but so many',
-  permits: (world, action) => world.hasFailpoint(action.site),
-  act: (world, action) => world.machine(action.member).failpoints.arm(action.site, action.skip),
-  sentence: (action, nameOf) =>
-    `crash ${nameOf(action.member)} at ${action.site}, ${action.skip === 0 ? 'the next time' : `after passing it ${action.skip} times`}`,
-  flag: (actions) => {
-    const [{ site, skip }] = actions;
-    const after = skip > 0 ? ` after passing it ${skip} times` : '';
-    return {
-      long: `power of ${namesIn(actions)} fails at ${site}${after}`,
-      short: `failpoint ${namesIn(actions)}`,
-    };
-  },
-  milder: (action) => (action.skip === 0 ? [] : [{ ...action, skip: 0 }]),
-  line: (action, literal) => `failpoint(${action.member}, ${literal(action.site)}, ${action.skip})`,
-  verbs: {
-    /** Lets the member end, with power lost, when it has passed this place `skip` times more (names: `failpointSites`). */
-    failpoint(this: Nemesis, member: number, site: string, skip = 0): boolean {
-      return this.intervene({ kind: 'failpoint', member, site, skip });
-    },
-  },
-});
-
-const disarm = fault('disarm', { member: aMember })({
-  needsEtcd: true,
-  does: 'what is armed of a member and has not ended it does not any more',
-  permits: (world, action) => world.machine(action.member).failpoints.isArmed,
-  act: (world, action) => world.machine(action.member).failpoints.disarm(),
-  sentence: (action, nameOf) => `let ${nameOf(action.member)} pass every failpoint again`,
-  flag: (actions) => ({
-    long: `failpoints of ${namesIn(actions)} are armed no more`,
-    short: `disarm ${namesIn(actions)}`,
-  }),
-  repairs: () => true,
-  line: (action) => `disarmFailpoints([${action.member}])`,
-});
-
-const requests = {
-  addMember: { ask: (name: string) => `add ${name} as a member`, flag: 'add' },
-  addLearner: { ask: (name: string) => `add ${name} as a learner`, flag: 'add as a learner' },
-  removeMember: { ask: (name: string) => `remove ${name}`, flag: 'remove' },
-  promoteMember: { ask: (name: string) => `promote ${name}`, flag: 'promote' },
-  moveLeader: { ask: (name: string) => `hand the lead to ${name}`, flag: 'make leader' },
-} as const;
-
-const admin = fault('admin', {
-  via: aMember,
-  request: oneOf(...(Object.keys(requests) as (keyof typeof requests)[])),
-  member: aMember,
-})({
-  needsEtcd: true,
-  does: 'a member is asked to change the cluster',
-  permits: (world, action) => world.machine(action.via).serves,
-  act: (world, action, cause) => world.changeCluster(action.via, action.request, action.member, cause),
-  sentence: (action, nameOf) =>
-    `ask ${nameOf(action.via)} to ${requests[action.request].ask(nameOf(action.member))}`,
-  flag: ([{ via, request, member }]) => {
-    const words = `${requests[request].flag} n${member}`;
-    const whole = request === 'addLearner' ? `add n${member} as a learner` : words;
-    return { long: `n${via} is asked to ${whole}`, short: words };
-  },
-  line: (action, literal) => `ask(${literal(action.request)}, ${action.member}, ${action.via})`,
-  menu(target) {
+  menu: (target) => {
     const member = runningOf(target);
-    if (member === 0) return [];
-    return [['lead', 'make it the leader', { kind: 'admin', via: member, request: 'moveLeader', member }]];
-  },
-});
-
-const floodMax = 1000;
-
-const flood = fault('flood', { member: aMember, count: integer(1, floodMax) })({
-  needsEtcd: true,
-  does: 'a member is asked so many things at once that go through the log and change nothing: a leader that is cut off gets a long tail that nobody else has',
-  permits: (world, action) => world.machine(action.member).serves,
-  act: (world, action, cause) => world.flood(action.member, action.count, cause),
-  sentence: (action, nameOf) => `flood ${nameOf(action.member)} with ${action.count} proposals`,
-  flag: ([{ member, count }]) => ({
-    long: `flood n${member} with ${count} proposals`,
-    short: `flood n${member}`,
-  }),
-  milder: (action) => (action.count > 1 ? [{ ...action, count: Math.floor(action.count / 2) }] : []),
-  line: ({ member, count }) => `flood(${member}, ${count})`,
-  verbs: {
-    /** The member is asked for so many entries that change nothing. False if it can't be asked now. */
-    flood(this: Nemesis, member: number, count: number): boolean {
-      return this.intervene({ kind: 'flood', member, count });
-    },
-  },
-});
-
-const bug: Field<string> = {
-  expects: (value, run) => (typeof value === 'string' && run.isBug(value) ? null : 'the id of a planted bug'),
-};
-
-const switchBug = fault('switchBug', { member: aMember, bug, on: boolean })({
-  needsEtcd: true,
-  does: "from its next start on a member's program has a planted bug, or has it no more: another version",
-  permits: (world, action) => world.machine(action.member).hasBug(action.bug) !== action.on,
-  act: (world, action) => world.machine(action.member).switchBug(action.bug, action.on),
-  sentence: (action, nameOf) =>
-    `${nameOf(action.member)} runs ${action.on ? 'with' : 'without'} the planted bug ${action.bug} from its next start on`,
-  flag: ([action]) => {
-    const words = `${action.on ? 'with' : 'without'} ${action.bug}`;
-    return {
-      long: `n${action.member} runs ${words} from its next start on`,
-      short: `n${action.member} ${words}`,
-    };
-  },
-  line: () => null,
-  verbs: {
-    /**
-     * Which program the member runs from its next start on: one with exactly these planted bugs. Members with different ones are a
-     * cluster of mixed versions.
-     */
-    version(this: Nemesis, member: number, bugs: readonly BugId[]): void {
-      const now = this.bugsOf(member);
-      const switchTo = (each: BugId, on: boolean): void => {
-        this.intervene({ kind: 'switchBug', member, bug: each, on });
-      };
-      for (const each of now) if (!bugs.includes(each)) switchTo(each, false);
-      for (const each of bugs) if (!now.includes(each)) switchTo(each, true);
-    },
+    return member === 0
+      ? []
+      : [
+          [
+            'kill',
+            msg('fault/menu-kill', 'kill (SIGKILL): the page cache survives'),
+            { kind: 'kill', member },
+          ],
+        ];
   },
 });
 
 /** In the order in which lists of all kinds name them. */
 export const lifeFaults = [crash, restart, pause, resume] as const;
 export const endFaults = [stop, kill] as const;
-export const programFaults = [failpoint, disarm, admin, flood, switchBug] as const;

@@ -5,10 +5,10 @@
  *     scheduleBoot -> boot -> the process' inputs (messages, timers, finished syncs) -> crash, or its own end
  *                              pause: inputs wait in their order; resume: they come now
  *
- * Each start and each end counts `incarnation` up, so that a timer or an answer of an earlier life reaches nobody.
+ * Each start and each stop increments `incarnation`, so timers and responses of an earlier incarnation are dropped.
  */
 import { nsPerMs } from '../../core/limits.ts';
-import { type Clock, type DiskErrorCode, FailpointCrash, type Token } from '../../core/ports.ts';
+import type { Clock, DiskErrorCode, Token } from '../../core/ports.ts';
 import { crashModeNames, diskErrorNames, Kind } from '../trace/kinds.ts';
 import {
   type CrashOutcome,
@@ -20,7 +20,7 @@ import {
 import { type CrashMode, defaultDiskLatency } from '../world/disk/faults.ts';
 import type { RandomStream } from '../world/random.ts';
 import { VirtualClock } from '../world/time.ts';
-import { type AnyWorld, WorldEvent } from './world.ts';
+import { type Endpoint, type World, WorldEvent } from './world.ts';
 
 /** A crashed process that is started again needs this long before it reads its disk. */
 export const bootDelayNs = 20 * nsPerMs;
@@ -33,41 +33,94 @@ interface Deferred {
   readonly payload: unknown;
 }
 
-export abstract class VirtualMachine {
+/** A machine. Runtimes use `ProcessMachine`. A service extends this class only for a fast path of its own. */
+export abstract class VirtualMachine implements Endpoint {
   readonly number: number;
   readonly disk: VirtualDisk;
   readonly clock: MachineClock;
-  readonly failpoints = new ArmedFailpoints();
+  /** Called once, when the running processes end. */
+  readonly endListeners: ((lostPower: boolean) => void)[] = [];
   /** Counts starts and ends. */
   incarnation = 0;
   booting = false;
   paused = false;
+  /** Its process has received SIGTERM and has not exited yet. */
+  isTerminating = false;
+  /** Its process has exited for good, so the recovery phase does not restart it. */
+  isFinished = false;
   /** Trace row of the input that is handled now: what the rows written meanwhile were caused by. */
   cause = -1;
   protected readonly diskBridge: DiskBridge;
-  private readonly anyWorld: AnyWorld;
+  protected readonly sharedWorld: World;
   private readonly crashRandom: RandomStream;
   private readonly backlog: Deferred[] = [];
+  private readonly callbacks = new Map<Token, (error: DiskErrorCode | null, cause: number) => void>();
+  private lastToken: Token = 0;
+  private programStream: RandomStream | null = null;
 
-  constructor(world: AnyWorld, number: number, watch: DiskWatch | null) {
-    this.anyWorld = world;
+  constructor(world: World, number: number, watch: DiskWatch | null) {
+    this.sharedWorld = world;
     this.number = number;
     this.diskBridge = new DiskBridge(world, number, () => this.cause, watch);
     this.disk = new VirtualDisk(this.diskBridge, defaultDiskLatency, world.random.fork(`disk/n${number}`));
     this.clock = new MachineClock(world, number, () => this.incarnation);
     this.crashRandom = world.random.fork(`crash/n${number}`);
+    world.endpoints[number] = this;
   }
+
+  /** The random stream of its processes. */
+  get programRandom(): RandomStream {
+    return (this.programStream ??= this.sharedWorld.random.fork(`program/n${this.number}`));
+  }
+
+  onEvent(kind: number, a: number, b: number, payload: unknown): void {
+    if (kind === WorldEvent.diskDone) this.syncDone(a);
+    else if (kind === WorldEvent.boot && this.booting && this.paused)
+      this.backlog.push({ kind, a, b, payload });
+    else if (kind === WorldEvent.boot) this.boot(b);
+    else if (this.defer(kind, a, b, payload)) return;
+    else if (kind === WorldEvent.diskAnswer) this.diskAnswer(payload as SyncCompletion, a);
+    else if (kind === WorldEvent.machineTask) (payload as () => void)();
+    else if (a < 0) this.callBack(a, null, -1);
+    else this.timer?.(a, b);
+  }
+
+  /** Returns a token for a timer or a sync. These tokens are negative, and the others belong to the subclass. */
+  registerCallback(callback: (error: DiskErrorCode | null, cause: number) => void): Token {
+    this.callbacks.set(--this.lastToken, callback);
+    return this.lastToken;
+  }
+
+  private callBack(token: Token, error: DiskErrorCode | null, cause: number): void {
+    const callback = this.callbacks.get(token);
+    this.callbacks.delete(token);
+    callback?.(error, cause);
+  }
+
+  /** Starts the process, unless the machine has crashed since this boot was scheduled. */
+  abstract boot(incarnation: number): void;
+
+  /** SIGTERM. */
+  abstract terminate(cause: number): void;
+
+  /** A timer with one of the subclass's own tokens is due. */
+  protected timer?(token: Token, incarnation: number): void;
 
   /** The process runs; it may be paused. */
   abstract get isUp(): boolean;
 
+  /** Whether `pause`, `stop` and `kill` have an effect now. */
+  get acceptsSignals(): boolean {
+    return this.isUp;
+  }
+
   /** The process is gone: everything that was only in its memory is forgotten. */
   protected abstract forget(): void;
 
-  /** What the process is told of a finished sync. */
-  protected abstract onSynced(completion: SyncCompletion, cause: number): void;
+  /** A sync with one of the subclass's own tokens has completed. */
+  protected onSynced?(completion: SyncCompletion, cause: number): void;
 
-  /** Told of each power loss. */
+  /** Called after each power loss. */
   protected onPowerLoss(_damage: CrashOutcome): void {
     // Whoever counts them.
   }
@@ -75,7 +128,7 @@ export abstract class VirtualMachine {
   scheduleBoot(delayNs = bootDelayNs): void {
     this.booting = true;
     this.incarnation++;
-    const { scheduler } = this.anyWorld;
+    const { scheduler } = this.sharedWorld;
     scheduler.schedule(scheduler.nowNs + delayNs, WorldEvent.boot, this.number, 0, this.incarnation, null);
   }
 
@@ -83,26 +136,35 @@ export abstract class VirtualMachine {
   crash(mode: CrashMode, cause: number): void {
     const damage = this.disk.crash(this.crashRandom, mode);
     this.onPowerLoss(damage);
-    const { trace } = this.anyWorld;
+    this.sharedWorld.counts.crashes++;
+    const { trace } = this.sharedWorld;
     trace.begin(Kind.crash, this.number, cause);
     trace.argument(damage.keptSectors);
     trace.argument(damage.droppedSectors);
     trace.argument(damage.tornFiles);
     trace.argument(crashModeNames.indexOf(damage.mode));
     trace.argument(trace.string(crashWords(damage)));
-    this.end();
+    this.end(true);
+  }
+
+  /** Lets peers see the connections close, as after SIGKILL. The process must end right after this. */
+  closeStreams(): void {
+    for (const listener of this.endListeners.splice(0)) listener(false);
   }
 
   /** SIGKILL: the process is gone, and its page cache stays as it is, neither lost nor durable. */
   endAtOnce(cause: number): void {
-    const { trace } = this.anyWorld;
+    const { trace } = this.sharedWorld;
     trace.add(Kind.failed, this.number, cause, trace.string('killed'));
     this.end();
   }
 
   /** The process ends, however that came. */
-  protected end(): void {
+  protected end(lostPower = false): void {
+    for (const listener of this.endListeners.splice(0)) listener(lostPower);
     this.forget();
+    this.callbacks.clear();
+    this.isTerminating = false;
     this.booting = false;
     this.paused = false;
     this.incarnation++;
@@ -112,12 +174,12 @@ export abstract class VirtualMachine {
 
   pause(cause: number): void {
     this.paused = true;
-    this.anyWorld.trace.add(Kind.pause, this.number, cause);
+    this.sharedWorld.trace.add(Kind.pause, this.number, cause);
   }
 
   resume(cause: number): void {
     this.paused = false;
-    const { scheduler, trace } = this.anyWorld;
+    const { scheduler, trace } = this.sharedWorld;
     trace.add(Kind.resume, this.number, cause);
     for (const { kind, a, b, payload } of this.backlog.splice(0)) {
       scheduler.schedule(scheduler.nowNs, kind, this.number, a, b, payload);
@@ -140,7 +202,8 @@ export abstract class VirtualMachine {
   }
 
   diskAnswer(completion: SyncCompletion, cause: number): void {
-    if (this.isUp) this.onSynced(completion, cause);
+    if (completion.token < 0) this.callBack(completion.token, completion.error, cause);
+    else if (this.isUp) this.onSynced?.(completion, cause);
   }
 }
 
@@ -174,7 +237,7 @@ interface KnownPath {
 
 /** Connects one machine's virtual disk to the scheduler and the trace. */
 class DiskBridge implements DiskHost {
-  private readonly world: AnyWorld;
+  private readonly world: World;
   private readonly machine: number;
   private readonly causeNow: () => number;
   private readonly watch: DiskWatch | null;
@@ -185,7 +248,7 @@ class DiskBridge implements DiskHost {
   /** Most work is on the file that the last was on. */
   private last: KnownPath | null = null;
 
-  constructor(world: AnyWorld, machine: number, causeNow: () => number, watch: DiskWatch | null) {
+  constructor(world: World, machine: number, causeNow: () => number, watch: DiskWatch | null) {
     this.world = world;
     this.machine = machine;
     this.causeNow = causeNow;
@@ -268,13 +331,13 @@ interface FrozenTimer {
 
 /** The clock of one machine, and its process' timers: they fall due by that clock, whatever becomes of it meanwhile. */
 class MachineClock implements Clock {
-  private readonly world: AnyWorld;
+  private readonly world: World;
   private readonly machine: number;
   private readonly incarnationNow: () => number;
   private readonly clock = new VirtualClock();
   private frozenTimers: FrozenTimer[] = [];
 
-  constructor(world: AnyWorld, machine: number, incarnationNow: () => number) {
+  constructor(world: World, machine: number, incarnationNow: () => number) {
     this.world = world;
     this.machine = machine;
     this.incarnationNow = incarnationNow;
@@ -336,34 +399,5 @@ class MachineClock implements Clock {
 
   step(byNs: number): void {
     this.clock.step(byNs);
-  }
-}
-
-/** The places of one machine's process that are armed: each ends it once, whichever start of it gets there. */
-class ArmedFailpoints {
-  private armed: { readonly site: string; skip: number }[] = [];
-
-  /** The process ends at its (skip + 1)-th pass from now on. */
-  arm(site: string, skip: number): void {
-    this.armed.push({ site, skip });
-  }
-
-  get isArmed(): boolean {
-    return this.armed.length > 0;
-  }
-
-  /** Faults have ended. */
-  disarm(): void {
-    this.armed = [];
-  }
-
-  pass(site: string): void {
-    if (this.armed.length === 0) return;
-    const reached = this.armed.filter((one) => one.site === site);
-    const due = reached.find(({ skip }) => skip === 0);
-    for (const one of reached) one.skip--;
-    if (due === undefined) return;
-    this.armed = this.armed.filter((one) => one !== due);
-    throw new FailpointCrash(site);
   }
 }

@@ -1,114 +1,529 @@
 /**
- * A run, whatever system lives in its world. This is the seam between what looks for failures (sim/search) and what runs (sim/services/etcd today): a
- * search asks a `System` to run a request to its end, or to open it, go on bit by bit, and look.
+ * The runner. Every run has the same phases, whatever its machines execute:
  *
- * The same request gives the same file, byte for byte, and an open run has the same events in the same order as a closed one. Everything that
- * the search does follows from that: a candidate is a changed request, a seek is a run again, a fork is a run with other faults from some time on.
+ *     boot          the services start in order, each once the previous one is ready
+ *     setup         each service prepares its data before the next one boots
+ *     faults        the workload and the nemesis run until `durationMs`
+ *     recovery      all faults are healed, the workload ends, and liveness deadlines run
+ *     final reads   the services read their final state
+ *     checks        the history, the services' properties and the scenario's `check`
+ *
+ * The same request gives the same run, whether or not it is stopped along the way. Replaying, shrinking and
+ * forking all rest on that.
  */
+import { fromBytes, toText } from '../../core/base/bytes.ts';
+import { nsPerMs } from '../../core/limits.ts';
+import { version } from '../../core/version.ts';
+import { checkInput, UsageError } from '../base/input.ts';
+import { hintFor } from '../base/near_name.ts';
+import { defaultNemesis } from '../faults/default_nemesis.ts';
 import type { Intervention } from '../faults/intervention.ts';
 import type { RunFile } from '../trace/codec.ts';
-import type { ClientLoad, KeptOperations, Knobs, RunInfo, ScenarioSource } from '../trace/run_info.ts';
+import { msg } from '../base/message.ts';
+import type { RunInfo, RunOptions, RunSummary } from '../trace/run_info.ts';
 import type { Trace } from '../trace/trace.ts';
-import type { DiskImage } from '../world/disk/image.ts';
-import type { Script, Wait } from '../world/script.ts';
+import type { Property } from '../trace/violation.ts';
+import type { VirtualDisk } from '../world/disk/disk.ts';
+import { deterministic } from '../world/guard.ts';
+import { defaultLinks } from '../world/network.ts';
+import { type Script, ScriptRunner, until, wakeDelayNs } from '../world/script.ts';
+import { type ClientPool, ScriptClients } from './clients.ts';
+import { FaultInjector } from './fault_injector.ts';
+import { layoutOf, type ServiceGroup } from './layout.ts';
+import { VirtualMachine } from './machine.ts';
+import { limited } from './partial_workload.ts';
+import { fullySimulated, ProcessMachine } from './process.ts';
+import {
+  checkFinalState,
+  checkModel,
+  reportDeclared,
+  watchInvariant,
+  watchLiveness,
+  withEvidence,
+} from './properties.ts';
+import type { CompleteScenario, RunState } from './scenario.ts';
+import { type CheckReport, instanceSchema, type RunParameters, type ServiceInstance } from './service.ts';
+import { World } from './world.ts';
 
-/** Runs scenarios of one sort. Its requests may say more than `AnyRequest`: a search hands on what it does not know. */
-export interface System<Request extends AnyRequest = AnyRequest, Run extends AnyRun = AnyRun> {
-  /** To its end, and judged. */
-  run(request: Request): RunFile;
-  /** Starts it and stops at once. */
-  open(request: Request): Run;
-}
-
-/** What a run is a function of, beside the build. Absent sizes are the scenario's. */
-export interface AnyRequest {
-  readonly scenario: {
-    readonly members: number;
-    readonly spares?: number;
-    /** Of Node programs, by their names. They find each other by these, so none can be left out. */
-    readonly machines?: object;
-    readonly durationMs: number;
-  };
-  readonly seed: string;
-  readonly members?: number;
-  readonly clients?: number;
-  readonly durationMs?: number;
-  /** What the first machines' disks hold, if they do not start as new. */
-  readonly imported?: readonly DiskImage[];
-  /** Applied instead of the scenario's nemesis: a recorded or shrunk list. InterventionError if the run has not what it names. */
+/** Everything that a run is a function of, besides the build. */
+export interface RunRequest extends RunParameters {
+  readonly scenario: CompleteScenario;
+  /** A fault schedule to apply instead of running the nemesis. */
   readonly interventions?: readonly Intervention[];
-  /** What is left of the clients' load. Absent: all. */
-  readonly load?: readonly ClientLoad[];
-  /** Bounds that are turned, instead of what the scenario says or the seed draws; {}: none. */
-  readonly knobs?: Knobs;
-  /** Where a scenario comes from that is not of the catalogue. It changes nothing; it is recorded. */
-  readonly source?: ScenarioSource;
 }
 
-/** A run that can be looked at on its way. */
-export interface AnyRun {
-  readonly trace: Trace;
-  /** What clients did and heard until now. */
-  readonly history: History;
-  readonly disks: readonly { readonly usedSpaceBytes: number; settle(): void }[];
-  readonly nowNs: number;
+/** Runs a scenario to its end. `onProgress` is called now and then with the virtual time. */
+export function runScenario(
+  request: RunRequest,
+  onProgress?: (nowNs: number, endNs: number) => void,
+): RunFile {
+  const run = openRun(request);
+  if (onProgress !== undefined)
+    while (run.nowNs < run.world.faultsEndNs)
+      onProgress(run.runUntil(run.nowNs + sliceNs), run.world.faultsEndNs);
+  return run.close();
+}
+
+/** Starts a run and stops at time 0. Throws UsageError if the request does not fit the scenario. */
+export function openRun(request: RunRequest): Run {
+  return deterministic(() => new Run(request));
+}
+
+/** Shorter than the grace period after a violation, so that no slice runs past an early end. */
+const sliceNs = 250 * nsPerMs;
+const defaultRecoveryMs = 5000;
+/** How long the recovery phase waits for a boot or a graceful shutdown that is still in progress. */
+const patienceNs = 60_000 * nsPerMs;
+
+const readiness: Property = {
+  id: 'service/ready',
+  guarantee: 'Every service becomes ready and finishes its setup.',
+};
+const notIdle: Property = {
+  id: 'workload/not-idle',
+  guarantee: 'A run in which nothing is asked proves nothing.',
+};
+
+const noFaultPhase: CheckReport = {
+  violations: [],
+  checks: [
+    {
+      id: 'scenario/fault-phase',
+      guarantee: 'The nemesis gets time to inject faults.',
+      status: 'unknown',
+      detail: msg('scenario/boot-too-long', 'the services were still booting at `durationMs`: increase it'),
+    },
+  ],
+};
+
+/** A script without a parameter cannot inject anything. */
+function injectsFaults({ nemesis = {} }: CompleteScenario): boolean {
+  return (typeof nemesis === 'function' ? nemesis.length : nemesis.faults?.length) !== 0;
+}
+
+interface RunningService extends ServiceGroup {
+  readonly instance: ServiceInstance<unknown, unknown>;
+}
+
+/** A run that can be advanced and inspected. Create it with `openRun`. */
+export class Run {
+  readonly world: World;
+  readonly injector: FaultInjector;
+  readonly services: readonly RunningService[];
+  readonly state: RunState;
+  private readonly request: RunRequest;
+  private readonly options: RunOptions;
+  private readonly clients: ClientPool<unknown>;
+  /** The service that the boot or setup phase is waiting for. */
+  private awaited: string | null = null;
+  private woundDown = false;
+  private bootOutlastedFaults = false;
+
+  constructor(request: RunRequest) {
+    const { scenario, seed, bugs = [], load = [], source, durationMs = scenario.durationMs } = request;
+    const layout = layoutOf(scenario, request);
+    const { primary } = layout;
+    checkRequest(request, primary);
+    const worldSeed = `${scenario.seedPrefix ?? scenario.name}/${seed}`;
+    const world = new World(worldSeed, layout, { ...defaultLinks, ...scenario.links });
+    const injector = new FaultInjector(world);
+    world.faultsEndNs = durationMs * nsPerMs;
+    this.request = request;
+    this.world = world;
+    this.injector = injector;
+    this.services = layout.groups.map((group) => {
+      const instance = group.service.create({
+        ...group,
+        world,
+        worldSeed,
+        injector,
+        parameters: request,
+        spawn: (runtime, restart) =>
+          group.machines.map((number) => new ProcessMachine(world, number, runtime, restart)),
+      });
+      if (
+        typeof instance !== 'object' ||
+        group.machines.some((number) => world.endpoints[number] === undefined)
+      )
+        throw new UsageError(`machines.${group.name}: \`create\` must call \`spawn\` and return an object.`);
+      // From descriptors, because a getter such as `state` may not work before the machines boot.
+      const fields = Object.entries(Object.getOwnPropertyDescriptors(instance)).map(([key, { value }]) => [
+        key,
+        value,
+      ]);
+      checkInput(instanceSchema, Object.fromEntries(fields), `machines.${group.name}.create()`);
+      injector.register(group, group.service.faults ?? [], instance);
+      return { ...group, instance };
+    });
+    this.clients =
+      this.services.find(({ isPrimary }) => isPrimary)?.instance.clients ??
+      new ScriptClients(world, primary.members, scenario.consistency === 'sequential');
+    this.options = this.services.reduce<RunOptions>(
+      (options, { instance }) => ({ ...options, ...instance.recordedOptions }),
+      {
+        members: primary.members.length,
+        clients: layout.sizes.clients,
+        durationMs,
+        ...(primary.service.spares !== undefined && { spares: primary.service.spares }),
+        ...(load.length > 0 && { load }),
+        bugs: [...bugs],
+        ...(source && { source }),
+      },
+    );
+    this.state = this.createState();
+    for (const { instance } of this.services)
+      for (const each of instance.invariants ?? []) watchInvariant(world, each);
+    if (request.interventions !== undefined) this.scheduleInterventions(request.interventions);
+    const boot = new ScriptRunner(this.boot());
+    const resumeBoot = (): void => {
+      const wait = boot.wake(this.nowNs);
+      if (wait !== null) world.after(wakeDelayNs(wait), resumeBoot);
+    };
+    resumeBoot();
+  }
+
+  get trace(): Trace {
+    return this.world.trace;
+  }
+
+  get nowNs(): number {
+    return this.world.scheduler.nowNs;
+  }
+
   /** The time of the next event. */
-  readonly nextNs: number;
-  /** What its file would say until now, without the checks that only the end can make. */
-  soFar(): RunInfo;
-  /** What was done to the world until now. */
-  readonly interventions: readonly Intervention[];
-  /** Goes on to this virtual time, every event of that time included; not beyond the end of the load. Returns the time it got to. */
-  runUntil(atNs: number): number;
-  /** Goes on to the end and judges. The file's list of interventions has all that were applied. */
-  close(): RunFile;
-  /** No further faults but those that are given from now on. */
-  stopNemesis(): void;
-  scheduleInterventions(list: readonly Intervention[]): void;
-}
+  get nextNs(): number {
+    return this.world.scheduler.nextNs;
+  }
 
-/** Runs of one request begin alike, so worlds that stand still can share what was written down. */
-export interface History {
-  shareWith(whole: History): void;
-}
+  /** The faults that were applied so far. */
+  get interventions(): readonly Intervention[] {
+    return this.injector.record;
+  }
 
-/** Written at the end of every run, to see whether the system works: what follows it is no load. */
-export const finalKey = 'detcd-final';
+  get disks(): readonly VirtualDisk[] {
+    return this.machines.map(({ disk }) => disk);
+  }
 
-// --- a part of a client's load
+  private get machines(): VirtualMachine[] {
+    return this.world.endpoints.filter((endpoint) => endpoint instanceof VirtualMachine);
+  }
 
-const refused = { status: 'fail', message: 'left out of this run', error: null } as const;
+  /** From now on, only the faults that are scheduled later apply. */
+  stopNemesis(): void {
+    this.world.stopNemesis();
+  }
 
-/** A script that sleeps more often than this without an operation is waiting for something: then its sleeps are real. */
-const skippedSleepsMax = 10_000;
+  /** Schedules faults. Throws UsageError if one names what the run does not have. */
+  scheduleInterventions(schedule: readonly Intervention[]): void {
+    this.injector.schedule(schedule);
+  }
 
-/**
- * A client's script of which only some operations are done. The script draws from its random stream what it drew before, and what is
- * kept begins when it began before, so that leaving out one operation moves no other.
- */
-export function* limited(script: Script, operations: readonly KeptOperations[], nowNs: () => number): Script {
-  let number = 0;
-  let place = 0;
-  let sleeps = 0;
-  let step = operations.length === 0 ? null : script.next();
-  while (step !== null && step.done !== true) {
-    const wait = step.value;
-    const range = operations[place];
-    let answer: unknown = refused;
-    if (!isOperation(wait)) {
-      const skips = wait.kind === 'sleep' && number + 1 < (range?.first ?? 0) && ++sleeps < skippedSleepsMax;
-      answer = skips ? undefined : yield wait;
-    } else if (range === undefined) return;
-    else if (++number >= range.first) {
-      if (number === range.first && range.atNs > nowNs()) yield { kind: 'sleep', ns: range.atNs - nowNs() };
-      if (number === range.last) place++;
-      answer = yield wait;
-    } else sleeps = 0;
-    // The script hears what came of the last one, too.
-    step = script.next(answer);
+  /** Saves memory by sharing records with a run of the same request that is further along. */
+  shareWith(further: Run): void {
+    for (const { instance } of this.services) instance.shareWith?.(further.world);
+  }
+
+  // --- boot, setup and faults
+
+  private *boot(): Script {
+    const { services, world } = this;
+    for (const [index, { name, service, members, instance }] of services.entries()) {
+      this.awaited = name;
+      const machines = this.machines.filter(({ number }) => members.includes(number));
+      // A fault schedule may have started one already.
+      for (const machine of machines)
+        if (machine.incarnation === 0) machine.scheduleBoot(world.drawBootDelayNs());
+      const isReady = (): boolean =>
+        instance.isReady?.() ?? machines.every(({ booting, incarnation }) => !booting || incarnation > 1);
+      if (index < services.length - 1 || service.faultsDuringBoot !== true)
+        while (!(yield* until(isReady, 1000)));
+      if (instance.setup !== undefined) yield* instance.setup();
+    }
+    this.awaited = null;
+    for (const [name, holds] of Object.entries(this.request.scenario.always ?? {}))
+      watchInvariant(world, {
+        id: `always/${name}`,
+        guarantee: 'It holds after every event.',
+        check: () => holds(this.state),
+      });
+    if (this.request.interventions === undefined) this.startNemesis();
+    this.startWorkload();
+  }
+
+  private startNemesis(): void {
+    const { nemesis = {} } = this.request.scenario;
+    const script = typeof nemesis === 'function' ? nemesis : defaultNemesis(nemesis);
+    // A replay applies a fault before all events of its time. After a boot phase, some of those have already run.
+    const delayNs = this.world.scheduler.processed > 0 ? 1 : 0;
+    for (const { name, isPrimary, instance } of this.services) {
+      if (isPrimary) this.world.startNemesis(script(this.injector.createNemesis(name, 'nemesis')), delayNs);
+      instance.startFaults?.((stream) => this.injector.createNemesis(name, stream));
+    }
+  }
+
+  private startWorkload(): void {
+    const {
+      scenario: { workload },
+      load,
+    } = this.request;
+    if (workload === undefined) return;
+    this.clients.start((client, number) => {
+      const kept = load?.find((each) => each.client === number);
+      return kept === undefined
+        ? workload(client)
+        : limited(workload(client), kept.operations, () => this.nowNs);
+    });
+  }
+
+  /** Handles all events up to `untilNs`, but not beyond the fault phase. Returns the time that it reached. */
+  runUntil(untilNs: number): number {
+    return this.guarded(() => {
+      for (;;) {
+        const atNs = Math.min(this.nowNs + sliceNs, this.world.faultsEndNs, untilNs);
+        if (atNs <= this.nowNs) return this.nowNs;
+        this.world.run(atNs);
+      }
+    });
+  }
+
+  // --- recovery and final reads
+
+  /** Runs all phases but the checks. */
+  finish(): void {
+    const { services, world } = this;
+    if (world.healedNs < Infinity) return;
+    const { scenario } = this.request;
+    const neededMs = Math.max(...services.map(({ service }) => service.recoveryMs ?? defaultRecoveryMs));
+    const { windDownMs = 0, recoveryMs = neededMs } = scenario;
+    this.runUntil(Infinity);
+    this.guarded(() => {
+      world.stopNemesis();
+      this.bootOutlastedFaults = this.awaited !== null;
+      const workloadContinues = windDownMs > 0 || Object.keys(scenario.eventually ?? {}).length > 0;
+      for (const { instance } of services) instance.beforeHealing?.(workloadContinues);
+      this.heal();
+      this.waitFor(() => this.awaited === null);
+      if (this.awaited !== null)
+        world.report(
+          readiness,
+          msg('service/not-ready', '{service} never became ready', { service: this.awaited }),
+        );
+      world.healedNs = this.nowNs;
+      const awaitLiveness = watchLiveness(world, scenario, this.state);
+      // A liveness property may need the workload. With `windDownMs`, the scripts decide when they end.
+      if (windDownMs === 0) awaitLiveness();
+      this.woundDown = this.clients.finish(windDownMs);
+      if (recoveryMs > 0) world.run(this.nowNs + recoveryMs * nsPerMs);
+      awaitLiveness();
+      for (const { instance } of services) instance.finalReads?.();
+    });
+  }
+
+  /** Healing follows from the state of the world, so it is not part of the fault schedule. */
+  private heal(): void {
+    const { injector, services } = this;
+    const selfHealing = services.flatMap(({ instance, machines }) =>
+      instance.heal === undefined ? [] : machines,
+    );
+    const machines = this.machines.filter(({ number }) => !selfHealing.includes(number));
+    const restart = ({ number: member, isUp, booting, incarnation, isFinished }: VirtualMachine): void => {
+      if (!isUp && !booting && incarnation > 0 && !isFinished)
+        injector.applyUnrecorded({ kind: 'restart', member });
+    };
+    injector.restore();
+    for (const machine of machines) {
+      injector.restoreMachine(machine.number);
+      if (machine.paused) injector.applyUnrecorded({ kind: 'resume', member: machine.number });
+      restart(machine);
+    }
+    for (const { instance } of services) instance.heal?.();
+    // A process that is still handling SIGTERM can only be restarted once it has exited.
+    this.waitFor(() => !machines.some(({ isTerminating }) => isTerminating));
+    machines.forEach(restart);
+  }
+
+  private waitFor(condition: () => boolean): void {
+    if (!condition()) this.world.run(this.nowNs + patienceNs, condition);
+  }
+
+  // --- checks
+
+  /** Runs to the end and returns the trace with the verdict. */
+  close(): RunFile {
+    this.finish();
+    const info = this.guarded(() => this.check());
+    this.dispose();
+    return { info, trace: this.trace };
+  }
+
+  /** Releases a run that is not going to be closed. */
+  dispose(): void {
+    for (const { instance } of this.services) instance.dispose?.();
+  }
+
+  /** Describes the run so far, without the checks that need its end. */
+  soFar(): RunInfo {
+    const reports = [
+      reportDeclared(this.world),
+      ...this.services.flatMap(({ instance }) => instance.report?.() ?? []),
+    ];
+    const violations = reports.flatMap((report) => report.violations);
+    return this.describe({ passed: violations.length === 0, checks: [], violations }, []);
+  }
+
+  private check(): RunInfo {
+    const { services, state, world } = this;
+    const { scenario } = this.request;
+    const [damage] = services.flatMap(({ instance }) => instance.damage?.() ?? []);
+    const isGuaranteed = damage === undefined || (damage.safetyLostNs < 0 && !damage.availabilityLost);
+    if (scenario.expectsRequests === true && state.idle)
+      world.report(
+        notIdle,
+        msg('workload/idle', 'no client asked for anything: is a yield* missing in the workload?'),
+      );
+    const reports: CheckReport[] = [
+      ...services.flatMap(({ instance }) => instance.checkHistory?.() ?? []),
+      checkModel(scenario, () => this.clients.history()),
+      checkFinalState(world, scenario, state, isGuaranteed),
+      reportDeclared(world),
+      ...services.flatMap(({ instance }) => instance.report?.() ?? []),
+      ...(this.bootOutlastedFaults && injectsFaults(scenario) ? [noFaultPhase] : []),
+    ];
+    for (const { goal, when } of scenario.sometimes) if (when?.(state) === true) world.reached(goal);
+    const checks = reports.flatMap((report) => report.checks);
+    const found = reports.flatMap((report) => report.violations).map((each) => withEvidence(world, each));
+    // These explain the others: the scenario did not run as it was written.
+    const fundamental = found.filter(({ id }) => id === fullySimulated.id || id === readiness.id);
+    const verdict = {
+      passed:
+        found.length === 0 && checks.every(({ status }) => status === 'passed' || status === 'not promised'),
+      checks,
+      violations: [...new Set([...fundamental, ...found])],
+      ...(damage && { damage: { ...damage, expected: reports.flatMap(({ expected = [] }) => expected) } }),
+    };
+    return this.describe(
+      verdict,
+      reports.flatMap(({ linearizations = [] }) => linearizations),
+    );
+  }
+
+  private describe(verdict: RunInfo['verdict'], linearizations: RunInfo['linearizations']): RunInfo {
+    const {
+      world,
+      options,
+      request: { scenario, seed },
+    } = this;
+    const unscriptedOperations = [...(this.clients.unscriptedOperations ?? [])];
+    return {
+      build: version,
+      scenario: scenario.name,
+      sentence: scenario.description,
+      seed,
+      options,
+      interventions: [...this.interventions],
+      ...(this.injector.descriptions.size > 0 && {
+        faultDescriptions: Object.fromEntries(this.injector.descriptions),
+      }),
+      lanes: world.lanes,
+      verdict,
+      summary: this.summarize(),
+      sometimes: scenario.sometimes.map(({ goal }) => ({ goal, reached: world.reachedGoals.has(goal) })),
+      linearizations,
+      ...(unscriptedOperations.length > 0 && { unscriptedOperations }),
+      ...(world.messageTypes.length > 0 && { messageTypes: [...world.messageTypes] }),
+      digest: world.trace.digestText,
+    };
+  }
+
+  private summarize(): RunSummary {
+    const {
+      scheduler,
+      trace,
+      counts: { operations, sent, delivered, dropped, elections, crashes },
+    } = this.world;
+    return this.services.reduce<RunSummary>(
+      (summary, { instance }) => instance.summarize?.(summary) ?? summary,
+      {
+        virtualNs: scheduler.nowNs,
+        schedulerEvents: scheduler.processed,
+        traceEvents: trace.length,
+        operations: { ...operations },
+        messages: { sent, delivered, dropped },
+        elections,
+        crashes,
+        revision: 0,
+      },
+    );
+  }
+
+  private createState(): RunState {
+    const { world, clients, options } = this;
+    const [woundDown, summarize] = [() => this.woundDown, () => this.summarize()];
+    const services = {};
+    // Getters, because a service may compute its state when it is read.
+    for (const { name, instance } of this.services)
+      Object.defineProperty(services, name, { enumerable: true, get: () => instance.state });
+    return {
+      services,
+      notes: world.notes,
+      exits: world.exits,
+      clients: options.clients,
+      logs: (topic) => world.logs.find(topic),
+      file: (machine, path) => readFile(world, machine, path),
+      get nowMs() {
+        return world.scheduler.nowNs / nsPerMs;
+      },
+      get healedNs() {
+        return world.healedNs;
+      },
+      get woundDown() {
+        return woundDown();
+      },
+      get idle() {
+        return !clients.hasRequested() && world.notes.length === 0 && options.load === undefined;
+      },
+      get summary() {
+        return summarize();
+      },
+    };
+  }
+
+  private guarded<Result>(work: () => Result): Result {
+    try {
+      return deterministic(work);
+    } catch (error) {
+      this.dispose();
+      throw error;
+    }
   }
 }
 
-function isOperation({ kind }: Wait): boolean {
-  return kind === 'call' || kind === 'request' || kind === 'ask';
+function checkRequest(
+  { scenario, bugs = [], interventions }: RunRequest,
+  { service, members }: ServiceGroup,
+): void {
+  const known = Object.values(scenario.machines).flatMap((each) => each.bugs ?? []);
+  const unknown = bugs.find((bug) => !known.includes(bug));
+  if (unknown !== undefined)
+    throw new UsageError(
+      `no service of ${scenario.name} has the injected bug "${unknown}". ${hintFor(unknown, known, '`detcd bugs` lists those of etcd.')}`,
+    );
+  // The minimum is for the nemesis' sake. A shrunk fault schedule can do with fewer.
+  const { membersMin = 1 } = service;
+  if (interventions === undefined && members.length < membersMin)
+    throw new UsageError(`${scenario.name} needs at least ${membersMin} members, not ${members.length}.`);
+}
+
+function readFile({ dns, endpoints, lanes }: World, name: string, path: string): string | null {
+  const [number = 0, ...others] = dns.resolve(name);
+  const machine = endpoints[number];
+  if (!(machine instanceof VirtualMachine) || others.length > 0)
+    throw new UsageError(
+      `file(): "${name}" is not one of ${lanes
+        .slice(1)
+        .map((lane) => lane.name)
+        .join(', ')}.`,
+    );
+  const bytes = machine.disk.peek(path.replace(/^\//, ''));
+  return bytes === null ? null : toText(fromBytes(bytes));
 }

@@ -1,151 +1,144 @@
-/** A scenario of any system, what its own checks are told, and what is asked of one that comes from outside. */
-import { clientsMax, durationMsMax, membersMax } from '../../core/limits.ts';
-import type { Story } from '../faults/story.ts';
+/** The scenario: machines, a workload, a nemesis and properties. There is one type, whatever the machines run. */
+import type { Model } from '../checkers/linearizability/model.ts';
+import type { NemesisOptions } from '../faults/default_nemesis.ts';
+import type { Nemesis } from '../faults/nemesis.ts';
+import type { RunSummary } from '../trace/run_info.ts';
+import type { PropertyReport } from '../trace/violation.ts';
 import type { LinkParameters } from '../world/network.ts';
 import type { Script } from '../world/script.ts';
+import type { Client } from './clients.ts';
+import type { Finding } from './findings.ts';
+import type { ClientNote, LogRecord } from './logs.ts';
+import type { AnyService, Service } from './service.ts';
 
-/** One story: who does what to whom, under which load, and what must have happened. `Client` is what its workload gets. */
-export interface AnyScenario<Client, Facts> {
-  /** Lower-case words joined by '-': what `detcd run` takes. */
-  readonly name: string;
-  /** Combined with the seed to derive all random streams (default: `name`). Lets a renamed copy keep them. */
+/** Services by host name. */
+export type Machines = Readonly<Record<string, AnyService>>;
+
+type StateOf<Of> = Of extends Service<infer State, unknown> ? State : never;
+type OwnClientOf<Of> = Of extends Service<unknown, infer Own> ? Own : never;
+
+/** The client of a workload that targets this service. */
+export type ClientOf<Of> = [OwnClientOf<Of>] extends [never] ? Client : OwnClientOf<Of>;
+
+/** The nemesis with the methods that these services add. */
+export type NemesisOf<Of extends Machines> = {
+  [Name in keyof Of]: (
+    verbs: Of[Name] extends Service<unknown, unknown, infer Verbs> ? Verbs : unknown,
+  ) => void;
+}[keyof Of] extends (verbs: infer All) => void
+  ? Nemesis & All
+  : Nemesis;
+
+/** A sequential specification. Its inputs and outputs are the workload's, and its state is its own. */
+// oxlint-disable-next-line typescript/no-explicit-any
+export type HistoryModel = Model<any, any, any>;
+
+/**
+ * A simulation test. `Primary` is the name of the service that the workload targets. Omit the last two
+ * parameters: they exist only so that a scenario of specific services can be assigned to `Scenario`.
+ */
+export interface Scenario<
+  Of extends Machines = Machines,
+  Primary extends string = string,
+  PrimaryClient = ClientOf<Of[keyof Of & Primary]>,
+  FullNemesis = NemesisOf<Of>,
+> {
+  /** Lower-case words joined by '-'. It names the run's directory (default: the file's name). */
+  readonly name?: string;
+  /** Combined with the seed to derive all random streams (default: `name`, if the scenario sets one). */
   readonly seedPrefix?: string;
-  /** The story in one sentence. */
-  readonly sentence: string;
-  /** Defaults that a run may override. */
-  readonly members: number;
-  /** The story makes no sense with fewer (default 1). */
-  readonly membersMin?: number;
+  /** One sentence, for reports. */
+  readonly description?: string;
+  /** The services boot in this order, each once the previous one is ready (default: `{ etcd: etcd() }`). */
+  readonly machines?: Of;
+  /** The service that the workload, `--members` and `nemesis.leader()` refer to (default: the first one). */
+  readonly primary?: Primary;
+  /** Virtual time from the start of the run until all faults are healed (default 20,000). */
+  readonly durationMs?: number;
+  /** Virtual time from the end of the workload until the final reads (default: the most that a service needs). */
+  readonly recoveryMs?: number;
+  /** The network without faults (default: a lossless LAN). */
+  readonly links?: Partial<LinkParameters>;
+
+  /** The script that each client runs. Its operations are recorded as the history. */
+  workload?(this: void, client: PrimaryClient): Script;
+  /** The number of clients (default 3 with a workload). */
+  readonly clients?: number;
+  /** After the faults, scripts see `client.over` and have this long to finish (default 0: they are stopped). */
+  readonly windDownMs?: number;
+  /** The specification that the history must satisfy. */
+  readonly model?: HistoryModel;
+  /** Whether the history's order must agree with real time (the default) or only with each client's order. */
+  readonly consistency?: 'linearizable' | 'sequential';
+
+  /** A fault script, or options for the default nemesis. A replay applies the recorded faults instead. */
+  readonly nemesis?: Callback<FullNemesis, Script> | NemesisOptions;
+
+  /** Safety invariants by name, checked after every event once all services are up. The id is `always/NAME`. */
+  readonly always?: Readonly<Record<string, Callback<RunState<Of>, Finding>>>;
+  /** Liveness properties by name. Each must return true at some time after the faults. The id is `eventually/NAME`. */
+  readonly eventually?: Readonly<Record<string, Callback<RunState<Of>, boolean | string> | Liveness<Of>>>;
+  /** Coverage goals, each of which some seed must reach. */
+  readonly sometimes?: readonly Goal<Of>[];
+  /** The final assertion (`scenario/check`). It can also return reports with their own property ids. */
+  check?(this: void, state: RunState<Of>): Finding | PropertyReport | readonly (Finding | PropertyReport)[];
+}
+
+/** A function type that is compared like a method, so that a scenario of specific services is also a `Scenario`. */
+export type Callback<Argument, Result> = { call(this: void, argument: Argument): Result }['call'];
+
+/** A scenario with the defaults filled in that commands and the runner need. */
+export interface CompleteScenario<Of extends Machines = Machines> extends Scenario<Of> {
+  readonly name: string;
+  readonly description: string;
+  readonly machines: Of;
   readonly clients: number;
   readonly durationMs: number;
-  /** Machines that the nemesis may let join, numbered after the members. */
-  readonly spares?: number;
-  readonly links?: Partial<LinkParameters>;
-  /** What every client does until the time is up. */
-  readonly workload: (client: Client) => Script;
-  /** What goes wrong. Its faults are recorded; a replay applies the record and doesn't run this. */
-  readonly nemesis: (story: Story) => Script;
-  /** Goals that runs of this scenario must reach now and then; one that never is means the scenario has lost its point. */
-  readonly sometimes: readonly Goal<Facts>[];
-  /**
-   * The longest time, in virtual ms, that the clients' scripts may go on after the load's end, in a world without faults, until they
-   * come to their own end: they see `client.over`. Absent: they stop where they are.
-   */
-  readonly windDownMs?: number;
-  /** What this scenario promises beside what every run does, judged by what its clients noted. A replay judges the same. */
-  readonly judge?: (observed: Observed) => readonly ScenarioCheck[];
+  readonly sometimes: readonly Goal<Of>[];
+  /** Whether a workload that only sleeps violates `workload/not-idle` (default false). */
+  readonly expectsRequests?: boolean;
 }
 
-export interface Goal<Facts> {
+/** A liveness property with its own deadline. */
+export interface Liveness<Of extends Machines = Machines> {
+  /** Counted from when the last fault is healed (default 30,000). */
+  readonly withinMs?: number;
+  /** A string says why it does not hold yet. */
+  holds(this: void, state: RunState<Of>): boolean | string;
+}
+
+/** A situation that a scenario is meant to produce. */
+export interface Goal<Of extends Machines = Machines> {
   readonly goal: string;
-  /** Judged at the end of the run. Without it, the nemesis says `story.reached(goal)`. */
-  readonly when?: (facts: Facts, observed: Observed) => boolean;
+  /** Evaluated at the end of a run. Without it, the nemesis calls `reached(goal)`. */
+  when?(this: void, state: RunState<Of>): boolean;
 }
 
-/** What a client's script wrote down of what it did or saw: `client.note(topic, data)`. */
-export interface ClientNote {
-  /** From 1. */
-  readonly client: number;
-  readonly ns: number;
-  readonly topic: string;
-  /** Plain data. */
-  readonly data: unknown;
-}
-
+/** What the workload did. */
 export interface Observed {
-  /** In the order in which they were written down. */
+  /** In the order in which they were recorded. */
   readonly notes: readonly ClientNote[];
   readonly clients: number;
-  /** When the load had ended and every fault was undone. */
+  /** When all faults were healed. Infinity until then. */
   readonly healedNs: number;
-  /** Whether every client's script came to its own end in time. */
+  /** Whether every script finished within `windDownMs`. */
   readonly woundDown: boolean;
-  /** No client's script did anything but sleep, though all had their whole load. */
+  /** Whether the scripts did nothing but sleep. */
   readonly idle: boolean;
 }
 
-/** A promise of a scenario, and what broke it. */
-export interface ScenarioCheck {
-  readonly name: string;
-  /** In plain words, with the source of the promise. */
-  readonly guarantee: string;
-  /** How much was looked at. */
-  readonly detail: string;
-  readonly violations: readonly { readonly sentence: string; readonly atNs: number }[];
-  /** What got lost though nobody promised it would not, in a sentence: the run passes, and says so. */
-  readonly notPromised?: string;
-}
-
-/** What a scenario from outside must be, field by field, for whoever wrote it without types. */
-const fields: readonly (readonly [name: string, expected: string, holds: (value: unknown) => boolean])[] = [
-  [
-    'name',
-    "lower-case words joined by '-'",
-    (value) => typeof value === 'string' && /^[a-z0-9]+(-[a-z0-9]+)*$/.test(value),
-  ],
-  ['sentence', 'a text', (value) => typeof value === 'string' && value.length > 0],
-  ['members', `a whole number from 1 to ${membersMax}`, isWhole(1, membersMax)],
-  [
-    'membersMin',
-    `a whole number from 1 to ${membersMax}, or absent`,
-    (value) => value === undefined || isWhole(1, membersMax)(value),
-  ],
-  ['clients', `a whole number from 1 to ${clientsMax}`, isWhole(1, clientsMax)],
-  ['durationMs', `a whole number from 1 to ${durationMsMax}`, isWhole(1, durationMsMax)],
-  ['workload', 'a function', isFunction],
-  ['nemesis', 'a function', isFunction],
-  ['sometimes', 'a list of { goal, when }', (value) => Array.isArray(value) && value.every(isGoal)],
-  [
-    'model',
-    'an object with initial and step, or absent',
-    (value) => value === undefined || isFunction((value as { step?: unknown } | null)?.step),
-  ],
-  [
-    'consistency',
-    "'linearizable', 'sequential', or absent",
-    (value) => value === undefined || value === 'linearizable' || value === 'sequential',
-  ],
-  ['judge', 'a function, or absent', (value) => value === undefined || isFunction(value)],
-  [
-    'windDownMs',
-    'a whole number, or absent',
-    (value) => value === undefined || isWhole(0, durationMsMax)(value),
-  ],
-];
-
-/** Null if a value has the form of a Scenario; else what was expected and what was found, in one sentence. */
-export function checkScenario(value: unknown): string | null {
-  if (typeof value !== 'object' || value === null) return `expected an object, found ${shown(value)}.`;
-  const record = value as Readonly<Record<string, unknown>>;
-  if (Object.keys(record).length === 0) return 'expected an object with its fields, found none.';
-  for (const [name, expected, holds] of fields) {
-    if (!holds(record[name])) return `expected \`${name}\` to be ${expected}, found ${shown(record[name])}.`;
-  }
-  const waiting = ['workload', 'nemesis'].find((name) =>
-    Object.prototype.toString.call(record[name]).includes('Async'),
-  );
-  return waiting === undefined
-    ? null
-    : `expected \`${waiting}\` to be a function* that waits by yield*, found an asynchronous one.`;
-}
-
-function isWhole(low: number, high: number): (value: unknown) => boolean {
-  return (value) => typeof value === 'number' && Number.isInteger(value) && value >= low && value <= high;
-}
-
-function isFunction(value: unknown): boolean {
-  return typeof value === 'function';
-}
-
-function isGoal(value: unknown): boolean {
-  if (typeof value !== 'object' || value === null) return false;
-  const { goal, when } = value as { readonly goal?: unknown; readonly when?: unknown };
-  return typeof goal === 'string' && (when === undefined || isFunction(when));
-}
-
-function shown(value: unknown): string {
-  if (value === null || value === undefined) return String(value);
-  if (typeof value === 'string') return `"${value}"`;
-  if (typeof value === 'number' || typeof value === 'boolean') return String(value);
-  return Array.isArray(value) ? 'a list' : `a value of type ${typeof value}`;
+/** What properties and checks can read. Reading never changes the run. */
+export interface RunState<Of extends Machines = Machines> extends Observed {
+  /** True virtual time. */
+  readonly nowMs: number;
+  /** The state that each service exposes, by its name in `machines`. */
+  readonly services: { readonly [Name in keyof Of]: StateOf<Of[Name]> };
+  /** The lines that start with `topic`, or whose JSON has it as `msg`, `message` or `event`. Without it, all. */
+  readonly logs: (topic?: string) => LogRecord[];
+  /** A file of a machine as UTF-8, or null if it does not exist. The path starts at the disk's root. */
+  readonly file: (machine: string, path: string) => string | null;
+  /** The processes that exited, by themselves or after SIGTERM. */
+  readonly exits: readonly { readonly machine: string; readonly atMs: number; readonly code: number }[];
+  /** Counts of operations, messages, crashes and elections. */
+  readonly summary: RunSummary;
 }

@@ -1,140 +1,168 @@
 /**
- * A world, whatever system lives in it: time, links, randomness and the trace, the loop that takes the next event, and the nemesis beside it.
- * Endpoints are numbered: machines from 1, then the clients. An endpoint's number is also its lane in the trace; lane 0 is the world's.
+ * The world of one run: scheduler, network, random streams and trace, and the only event loop.
  *
- *     while there is a next event:   the clock moves to its time; `dispatch` hands it to whom it concerns
+ * Endpoints are numbered from 1: the machines, then the workload's clients. An endpoint's number is also its lane
+ * in the trace. Lane 0 belongs to the world.
  *
- * Who comes next is decided by (time, sequence) alone. Nothing else happens between two events, so whoever drives the loop may take one event at a
- * time and wait in between.
+ *     take the next event -> move the clock -> pass it to its endpoint -> call the observers
+ *
+ * Only (time, sequence) decides which event is next, and every event is handled synchronously.
  */
-import type { Intervention, InterventionAction } from '../faults/intervention.ts';
-import { Kind } from '../trace/kinds.ts';
-import type { Lane } from '../trace/run_info.ts';
+import { nsPerMs } from '../../core/limits.ts';
+import { Kind, ownMessageTypes } from '../trace/kinds.ts';
+import type { StructuredMessage } from '../base/message.ts';
+import type { Lane } from '../base/lane.ts';
 import { Trace } from '../trace/trace.ts';
+import {
+  createViolation,
+  type Property,
+  type Violation,
+  type ViolationContext,
+  violationKey,
+} from '../trace/violation.ts';
+import type { Dns } from '../world/dns.ts';
 import { type LinkParameters, VirtualNetwork } from '../world/network.ts';
 import { RandomStream } from '../world/random.ts';
 import { type Script, ScriptRunner, wakeDelayNs } from '../world/script.ts';
 import { Scheduler } from '../world/time.ts';
-import type { ClientNote } from './scenario.ts';
+import { type ClientNote, Logs } from './logs.ts';
 
-export interface WorldSizes {
-  /** Those that run the system, or may. */
-  readonly machines: number;
-  readonly clients: number;
+/** The scheduler's event kinds. A service with its own fast path numbers its kinds from `ownEvents`. */
+export const WorldEvent = {
+  /** target: machine, a: token, b: incarnation */
+  machineTimer: 0,
+  /** target: machine, a: sync id */
+  diskDone: 1,
+  /** target: machine, a: trace event of the completion, payload: a SyncCompletion deferred by a pause */
+  diskAnswer: 2,
+  /** target: machine, b: incarnation */
+  boot: 3,
+  /** target: machine, payload: a function, deferred while the machine is paused */
+  machineTask: 4,
+  /** payload: a function, never deferred */
+  task: 5,
+} as const;
+export const ownEvents = 6;
+
+/** Receives the events that target an endpoint. */
+export interface Endpoint {
+  onEvent(kind: number, a: number, b: number, payload: unknown, target: number): void;
 }
 
-/** What every run of every system shares. */
-export class AnyWorld {
-  readonly sizes: WorldSizes;
+/** The endpoints of a world. */
+export interface Topology {
+  /** Indexed by endpoint. */
+  readonly lanes: readonly Lane[];
+  readonly dns: Dns;
+  readonly sizes: { readonly machines: number; readonly clients: number };
+}
+
+/** A service's place in one run. */
+export interface MachineGroup {
+  /** Its key in the scenario's `machines`. */
+  readonly name: string;
+  /** The numbers of the machines that boot. They are consecutive. */
+  readonly members: readonly number[];
+  /** The same, followed by the spares. */
+  readonly machines: readonly number[];
+  /** Whether the workload targets it. */
+  readonly isPrimary: boolean;
+}
+
+/** The workload continues this long after an invariant is violated, so that the history shows the consequences. */
+const violationGraceNs = 3000 * nsPerMs;
+
+/** Everything that the machines of a run share. */
+export class World implements Topology {
+  readonly lanes: readonly Lane[];
+  readonly dns: Dns;
+  readonly sizes: Topology['sizes'];
   readonly random: RandomStream;
   readonly scheduler = new Scheduler();
   readonly trace = new Trace();
   readonly network: VirtualNetwork;
-  readonly reachedGoals = new Set<string>();
-  /** What the clients' scripts wrote down. */
+  /** The parameters of a link without faults. */
+  readonly links: LinkParameters;
+  /** Indexed by endpoint. A machine adds itself when it is created. */
+  readonly endpoints: Endpoint[] = [];
+  /** Indexed by endpoint. A service with a fast path receives its endpoints' events in their place. */
+  readonly routes: Endpoint[] = [];
+  readonly logs = new Logs();
   readonly notes: ClientNote[] = [];
-  /** Of clients that have names of their own. */
-  clientNames: readonly string[] = [];
+  readonly exits: { readonly machine: string; readonly atMs: number; readonly code: number }[] = [];
+  readonly reachedGoals = new Set<string>();
+  /** The properties that are checked during the run, by id. */
+  readonly properties = new Map<string, Property>();
+  readonly violations: Violation[] = [];
+  readonly counts = {
+    crashes: 0,
+    elections: 0,
+    sent: 0,
+    delivered: 0,
+    dropped: 0,
+    operations: { ok: 0, fail: 0, unknown: 0 },
+  };
+  /** Names of message types, numbered in the trace from `ownMessageTypes.first`. */
+  readonly messageTypes: string[] = [];
+  /** When the fault phase ends. */
+  faultsEndNs = Infinity;
+  /** When all faults were healed. Infinity until then. */
+  healedNs = Infinity;
+  private readonly observers: (() => void)[] = [];
+  private readonly bootRandom: RandomStream;
+  private isNemesisStopped = false;
+  /** Counts calls of `stopNemesis`. A fault that was scheduled before the last one does nothing. */
+  private faultEpoch = 0;
+  private operationCount = 0;
 
-  constructor(seed: string, sizes: WorldSizes, links: LinkParameters) {
+  constructor(seed: string, { lanes, dns, sizes }: Topology, links: LinkParameters) {
+    this.lanes = lanes;
+    this.dns = dns;
     this.sizes = sizes;
+    this.links = links;
     this.random = new RandomStream(`detcd/${seed}`);
-    this.network = new VirtualNetwork(this.endpoints, links, this.random, (endpoint) =>
+    this.bootRandom = this.random.fork('boot');
+    this.network = new VirtualNetwork(lanes.length - 1, links, this.random, (endpoint) =>
       this.nameOf(endpoint),
     );
   }
 
-  /** All ends of links. */
-  get endpoints(): number {
-    return this.sizes.machines + this.sizes.clients;
-  }
-
   nameOf(endpoint: number): string {
-    if (endpoint === 0) return 'world';
-    const { machines } = this.sizes;
-    return endpoint <= machines
-      ? `n${endpoint}`
-      : (this.clientNames[endpoint - machines - 1] ?? `c${endpoint - machines}`);
+    return this.lanes[endpoint]?.name ?? `#${endpoint}`;
   }
 
   endpointOfClient(client: number): number {
     return this.sizes.machines + client;
   }
 
-  lanes(): Lane[] {
-    const { machines, clients } = this.sizes;
-    const lanes: Lane[] = [];
-    for (let id = 0; id <= machines + clients; id++) {
-      const kind = id === 0 ? 'world' : id <= machines ? 'member' : 'client';
-      lanes.push({ id, kind, name: this.nameOf(id) });
-    }
-    return lanes;
+  /** Draws the delay of a machine's first boot, so that machines do not start in lockstep. */
+  drawBootDelayNs(): number {
+    return this.bootRandom.between(1, 50) * nsPerMs;
   }
 
-  /** Leaves a row with a text on the world's lane. */
-  say(kind: 'intervene' | 'sometimes' | 'violation' | 'note', text: string, cause = -1): number {
-    return this.trace.add(Kind[kind], 0, cause, this.trace.string(text));
-  }
+  // --- the event loop
 
-  noteOf(client: number, topic: string, data: unknown): void {
-    this.notes.push({ client, ns: this.scheduler.nowNs, topic, data });
-    this.say('note', `c${client} ${topic} ${JSON.stringify(data)}`);
-  }
-
-  reached(goal: string): void {
-    if (this.reachedGoals.has(goal)) return;
-    this.reachedGoals.add(goal);
-    this.say('sometimes', goal);
-  }
-}
-
-/** What the scheduler's events mean in every world: its `kind` column. A system's own kinds begin at `ownEvents`. */
-export const WorldEvent = {
-  /** target machine, a token, b incarnation */
-  machineTimer: 0,
-  /** target machine, a sync id of its disk */
-  diskDone: 1,
-  /** target machine, a trace index of the sync's end, payload SyncCompletion that a paused process has yet to hear of */
-  diskAnswer: 2,
-  /** target machine, b incarnation: the process starts */
-  boot: 3,
-  /** a number of the nemesis' scripts: it is due */
-  nemesisWake: 4,
-  /** a number of the list, payload the recorded intervention */
-  intervention: 5,
-} as const;
-export const ownEvents = 6;
-
-/** The event loop of a world, and the nemesis: a script, or a recorded list. */
-export abstract class EventLoop {
-  abstract readonly world: AnyWorld;
-  /** The nemesis' scripts: a story's own, and what runs beside it. */
-  private readonly scripts: ScriptRunner[] = [];
-  private isOver = false;
-  /** How often recorded lists were voided: an intervention of an earlier list does nothing. */
-  private lists = 0;
-
-  /** Hands the event that the scheduler has taken out to whom it concerns. */
-  protected abstract dispatch(): void;
-
-  /** Looks after each event whether something broke. */
-  protected abstract look(): void;
-
-  /** Applies the fault now and records it. False if nothing was done: it makes no sense now, or is forbidden. */
-  abstract intervene(action: InterventionAction): boolean;
-
-  /** Takes the next event. */
+  /** Handles the next event. */
   step(): void {
-    const { scheduler, trace } = this.world;
+    const { scheduler, observers } = this;
     scheduler.next();
-    trace.nowNs = scheduler.nowNs;
-    this.dispatch();
-    this.look();
+    this.trace.nowNs = scheduler.nowNs;
+    const { kind, target, payload } = scheduler;
+    if (kind === WorldEvent.task) (payload as () => void)();
+    else
+      (this.routes[target] ?? this.endpoints[target])?.onEvent(
+        kind,
+        scheduler.a,
+        scheduler.b,
+        payload,
+        target,
+      );
+    for (let i = 0; i < observers.length; i++) (observers[i] as () => void)();
   }
 
-  /** Runs events up to and including `untilNs`, or until `stop` says so (asked after each event). */
+  /** Handles events up to and including `untilNs`, or until `stop` returns true after one. */
   run(untilNs: number, stop: (() => boolean) | null = null): void {
-    const { scheduler, trace } = this.world;
+    const { scheduler, trace } = this;
     while (scheduler.nextNs <= untilNs) {
       this.step();
       if (stop !== null && stop()) return;
@@ -145,35 +173,96 @@ export abstract class EventLoop {
     }
   }
 
-  /** It begins with the first event, as a recorded list does: what either does at once comes after the clients have begun. */
+  /** Calls `observer` after every event. */
+  observe(observer: () => void): void {
+    this.observers.push(observer);
+  }
+
+  /** Runs a task after a delay in true time, whatever happens to any machine. */
+  after(delayNs: number, task: () => void): void {
+    this.scheduler.schedule(this.scheduler.nowNs + delayNs, WorldEvent.task, 0, 0, 0, task);
+  }
+
+  // --- the nemesis
+
+  /** Runs `inject` before all ordinary events of the same time. That is why a replay equals the scripted run. */
+  scheduleFault(atNs: number, inject: () => void): void {
+    const epoch = this.faultEpoch;
+    this.scheduler.scheduleIntervention(atNs, WorldEvent.task, 0, () => {
+      if (epoch === this.faultEpoch) inject();
+    });
+  }
+
+  /** Runs a fault script. Several can run at the same time. */
   startNemesis(script: Script, delayNs = 0): void {
-    const number = this.scripts.push(new ScriptRunner(script)) - 1;
-    const { scheduler } = this.world;
-    scheduler.scheduleIntervention(scheduler.nowNs + delayNs, WorldEvent.nemesisWake, number, null);
+    const { scheduler } = this;
+    const runner = new ScriptRunner(script);
+    const wake = (): void => {
+      const wait = this.isNemesisStopped ? null : runner.wake(scheduler.nowNs);
+      if (wait !== null) this.scheduleFault(scheduler.nowNs + wakeDelayNs(wait), wake);
+    };
+    this.scheduleFault(scheduler.nowNs + delayNs, wake);
   }
 
-  /** Ends its scripts, and voids what is left of recorded lists. */
+  /** Ends all fault scripts and cancels the faults that are scheduled. */
   stopNemesis(): void {
-    this.isOver = true;
-    this.lists++;
+    this.isNemesisStopped = true;
+    this.faultEpoch++;
   }
 
-  /** Plays a recorded list instead of a nemesis. */
-  scheduleInterventions(list: readonly Intervention[]): void {
-    for (const { atNs, ...action } of list) {
-      this.world.scheduler.scheduleIntervention(atNs, WorldEvent.intervention, this.lists, action);
-    }
+  /** Ends the fault phase soon, because what follows a violated invariant is mostly noise. */
+  endFaultsEarly(): void {
+    this.faultsEndNs = Math.min(this.faultsEndNs, this.scheduler.nowNs + violationGraceNs);
   }
 
-  protected playIntervention(list: number, action: InterventionAction): void {
-    if (list === this.lists) this.intervene(action);
+  // --- recording
+
+  /** Adds an event with a string to the world's lane, and returns its id. */
+  say(kind: 'intervene' | 'sometimes' | 'violation' | 'note', text: string, cause = -1): number {
+    return this.trace.add(Kind[kind], 0, cause, this.trace.string(text));
   }
 
-  /** `number`: which of its scripts is due. */
-  protected wakeNemesis(number: number): void {
-    const { scheduler } = this.world;
-    const wait = this.isOver ? null : (this.scripts[number]?.wake(scheduler.nowNs) ?? null);
-    if (wait === null) return;
-    scheduler.scheduleIntervention(scheduler.nowNs + wakeDelayNs(wait), WorldEvent.nemesisWake, number, null);
+  /** Records a client's `note`. */
+  noteOf(client: number, topic: string, data: unknown): void {
+    const ns = this.scheduler.nowNs;
+    this.notes.push({ client, ns, topic, data });
+    const text = `${topic} ${JSON.stringify(data)}`;
+    this.logs.add({ machine: `c${client}`, atNs: ns, text, event: this.say('note', `c${client} ${text}`) });
+  }
+
+  /** Marks a coverage goal as reached. */
+  reached(goal: string): void {
+    if (this.reachedGoals.has(goal)) return;
+    this.reachedGoals.add(goal);
+    this.say('sometimes', goal);
+  }
+
+  /** Lists a property in the verdict, even if it is never violated. */
+  declare({ id, guarantee }: Property): void {
+    this.properties.set(id, { id, guarantee });
+  }
+
+  /** Records a violation now, unless the run already has one with the same `violationKey`. */
+  report(property: Property, message: StructuredMessage, context: ViolationContext = {}): void {
+    this.declare(property);
+    const violation = createViolation(property.id, message, this.scheduler.nowNs, context);
+    if (this.violations.some((known) => violationKey(known) === violationKey(violation))) return;
+    const event = this.say('violation', property.id, violation.evidence.at(-1) ?? this.trace.length - 1);
+    this.violations.push({ ...violation, evidence: [...violation.evidence, event] });
+  }
+
+  /** Returns the number that stands for a message type in the trace. */
+  messageTypeNumber(name: string): number {
+    const known = this.messageTypes.indexOf(name);
+    if (known >= 0) return ownMessageTypes.first + known;
+    // The last number is shared by all types that come later.
+    const number = Math.min(this.messageTypes.length, ownMessageTypes.count - 1);
+    this.messageTypes[number] = number === ownMessageTypes.count - 1 ? 'other' : name;
+    return ownMessageTypes.first + number;
+  }
+
+  /** Returns an id for an operation in the trace. All clients and runtimes share one sequence. */
+  nextOperationId(): number {
+    return this.operationCount++;
   }
 }

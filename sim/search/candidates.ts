@@ -1,14 +1,14 @@
 /**
  * The search for a smaller failing run: a case (what may be changed of a run), the smallest one so far, and the only way to a smaller one,
- * which is to run it. A candidate counts only if it has the same violation: of the same check, with the same signature.
+ * which is to run it. A candidate counts only if it has the same violation: one with the same `violationKey`.
  */
 import { assert } from '../../core/base/assert.ts';
 import type { Intervention } from '../faults/intervention.ts';
-import type { AnyRequest, System } from '../run/run.ts';
+import { type RunRequest, runScenario } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
-import type { ClientLoad, Knobs, RunInfo, Violation } from '../trace/run_info.ts';
+import type { ClientLoad, Knobs, RunInfo } from '../trace/run_info.ts';
 import { DeterminismError } from '../world/guard.ts';
-import { signatureOf } from './swarm.ts';
+import { type Violation, violationKey } from '../trace/violation.ts';
 
 /** What a shrinker may change of a run. The scenario, the seed and the planted bugs stay. */
 export interface ShrinkCase {
@@ -28,7 +28,7 @@ export function caseOf({ options, interventions }: RunInfo): ShrinkCase {
 }
 
 /** The run that a case is, of the same scenario and seed as `base`. */
-function requestOfCase(base: AnyRequest, { load, ...sizes }: ShrinkCase): AnyRequest {
+function requestOfCase(base: RunRequest, { load, ...sizes }: ShrinkCase): RunRequest {
   const { load: before, ...rest } = base;
   const left = load.length === 0 ? {} : { load };
   return before === undefined && load.length === 0 ? { ...rest, ...sizes } : { ...rest, ...sizes, ...left };
@@ -75,21 +75,16 @@ export function numbersIn(ranges: ClientLoad['operations']): number[] {
   return ranges.flatMap(({ first, last }) => Array.from({ length: last - first + 1 }, (_, i) => first + i));
 }
 
-/** What must stay: a violation of one check, with one signature. */
-export interface ShrinkTarget {
-  readonly check: string;
-  readonly signature: string;
-}
-
-export function targetOf({ check, sentence }: Violation): ShrinkTarget {
-  return { check, signature: signatureOf(check, sentence) };
-}
-
-/** The target's violation in a run; undefined if that run does not have it. */
-export function foundIn({ verdict }: RunInfo, target: ShrinkTarget): Violation | undefined {
-  return verdict.violations.find(
-    ({ check, sentence }) => check === target.check && signatureOf(check, sentence) === target.signature,
-  );
+/**
+ * The violation whose `violationKey` is `target`; undefined if that run does not have it. It does not count
+ * if the same property first failed at another source line: one bug's crash could then replace the fault
+ * that exposes the other, and the shrunk run would report the wrong bug first.
+ */
+export function foundIn({ verdict: { violations } }: RunInfo, target: string): Violation | undefined {
+  const found = violations.find((violation) => violationKey(violation) === target);
+  return found?.location === undefined || found === violations.find(({ id }) => id === found.id)
+    ? found
+    : undefined;
 }
 
 export interface SearchHooks {
@@ -111,13 +106,13 @@ export interface RunsAtOnce {
    */
   first(
     candidates: readonly ShrinkCase[],
-    target: ShrinkTarget,
+    target: string,
   ): { readonly position: number; readonly file: RunFile } | null;
 }
 
 /** The smallest failing run so far, and the only way to a smaller one: to run it. */
 export class Search {
-  readonly target: ShrinkTarget;
+  readonly target: string;
   current: ShrinkCase;
   file: RunFile;
   violation: Violation;
@@ -126,19 +121,21 @@ export class Search {
   accepted = 0;
   /** The pass that goes on, in a word. */
   pass = '';
-  private readonly system: System;
-  private readonly base: AnyRequest;
+  private readonly base: RunRequest;
   private readonly hooks: SearchHooks;
   /** Candidates that were refused. */
   private readonly refused = new Set<string>();
+  /** The target violation in a case without its faults, by that case. */
+  private readonly controls = new Map<string, Violation | undefined>();
+  private readonly original: ShrinkCase;
 
-  constructor(system: System, base: AnyRequest, file: RunFile, violation: Violation, hooks: SearchHooks) {
-    this.system = system;
+  constructor(base: RunRequest, file: RunFile, violation: Violation, hooks: SearchHooks) {
     this.base = base;
     this.file = file;
     this.violation = violation;
-    this.target = targetOf(violation);
+    this.target = violationKey(violation);
     this.current = caseOf(file.info);
+    this.original = this.current;
     this.hooks = hooks;
   }
 
@@ -189,9 +186,41 @@ export class Search {
     this.tried += tried.length;
     for (const [i, { key }] of tried.entries()) if (i !== found?.position) this.refused.add(key);
     const accepted = found === null ? undefined : tried.at(-1);
+    if (found !== null && accepted !== undefined && !this.isSameFailure(accepted.candidate, found.file)) {
+      this.refused.add(accepted.key);
+      return tried.length < window.length ? this.tryWindow(window.slice(tried.length)) : -1;
+    }
     if (found !== null && accepted !== undefined) this.accept(accepted.candidate, found.file);
     this.hooks.onRun?.(this);
     return accepted?.position ?? -1;
+  }
+
+  /**
+   * A user's property can fail for a new reason in a smaller run: "all 3 nodes finish" fails with 2 nodes. So if
+   * the original passes without its faults, a candidate must too. If it fails without them, but with another
+   * string, then the key may cover two bugs, and only the string distinguishes them.
+   */
+  private isSameFailure(candidate: ShrinkCase, { info }: RunFile): boolean {
+    const { id, location, fields } = this.violation;
+    if (!/^(?:scenario|always|eventually)\//.test(id)) return true;
+    const control = this.withoutFaults(this.original);
+    if (control === undefined) return this.withoutFaults(candidate) === undefined;
+    const { text } = fields;
+    return (
+      location !== undefined ||
+      control.fields['text'] === text ||
+      foundIn(info, this.target)?.fields['text'] === text
+    );
+  }
+
+  private withoutFaults(from: ShrinkCase): Violation | undefined {
+    const control = { ...from, interventions: [] };
+    const key = JSON.stringify(control);
+    if (!this.controls.has(key)) {
+      const file = runCandidate(this.base, control);
+      this.controls.set(key, file === null ? undefined : foundIn(file.info, this.target));
+    }
+    return this.controls.get(key);
   }
 
   private accept(candidate: ShrinkCase, file: RunFile): void {
@@ -205,7 +234,7 @@ export class Search {
   }
 
   private runOne(candidate: ShrinkCase): { readonly position: number; readonly file: RunFile } | null {
-    const file = runCandidate(this.system, this.base, candidate);
+    const file = runCandidate(this.base, candidate);
     return file !== null && foundIn(file.info, this.target) !== undefined ? { position: 0, file } : null;
   }
 }
@@ -218,13 +247,9 @@ interface Candidate {
 }
 
 /** Null if the run came to no end: what a smaller world breaks in a script is not the violation that is looked for. */
-export function runCandidate<Request extends AnyRequest>(
-  system: System<Request>,
-  base: NoInfer<Request>,
-  candidate: ShrinkCase,
-): RunFile | null {
+export function runCandidate(base: RunRequest, candidate: ShrinkCase): RunFile | null {
   try {
-    return (system as System).run(requestOfCase(base, candidate));
+    return runScenario(requestOfCase(base, candidate));
   } catch (error) {
     if (error instanceof DeterminismError) throw error;
     return null;

@@ -5,11 +5,12 @@
 import { compareStrings } from '../../core/base/bytes.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import type { Intervention } from '../faults/intervention.ts';
-import type { AnyRequest, System } from '../run/run.ts';
+import { layoutOf } from '../run/layout.ts';
+import { type RunRequest, runScenario } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { argument, Kind } from '../trace/kinds.ts';
 import { RandomStream } from '../world/random.ts';
-import { signatureOf } from './swarm.ts';
+import { violationKey } from '../trace/violation.ts';
 
 export interface GuidedOptions {
   /** Names the search's own random stream. */
@@ -61,13 +62,9 @@ class Yield {
  * places and run again, with its seed. Whether the next run is such a one or of a new seed goes by what either found lately. With the same
  * options and the same number of runs the search is the same.
  */
-export function exploreGuided<Request extends AnyRequest>(
-  system: System<Request>,
-  request: NoInfer<Request>,
-  options: GuidedOptions,
-): Covered {
+export function exploreGuided(request: RunRequest, options: GuidedOptions): Covered {
   const random = new RandomStream(`explore/${options.seed}`);
-  const members = request.members ?? request.scenario.members;
+  const members = layoutOf(request.scenario, request).groups.flatMap((group) => group.members);
   const endNs = (request.durationMs ?? request.scenario.durationMs) * nsPerMs;
   const states = new Set<string>();
   const kept: Kept[] = [];
@@ -80,7 +77,7 @@ export function exploreGuided<Request extends AnyRequest>(
     const isFresh = !options.guided || kept.length === 0 || isBetter !== random.chance(1, otherShare);
     const parent = isFresh ? null : pickKept(kept, random);
     const seed = parent === null ? `${options.seed}.${seeds++}` : parent.seed;
-    const { interventions: _, ...live }: AnyRequest = request;
+    const { interventions: _, ...live }: RunRequest = request;
     const candidate =
       parent === null
         ? { ...live, seed }
@@ -94,7 +91,7 @@ export function exploreGuided<Request extends AnyRequest>(
               random,
             ),
           };
-    const file = (system as System).run(candidate);
+    const file = runScenario(candidate);
     runs++;
     if (parent !== null) mutants++;
     const before = states.size;
@@ -102,8 +99,8 @@ export function exploreGuided<Request extends AnyRequest>(
     const newStates = states.size - before;
     (parent === null ? ofSeeds : ofMutants).add(newStates);
     if (newStates > 0) kept.push({ seed, interventions: file.info.interventions, newStates });
-    for (const { check, sentence } of file.info.verdict.violations) {
-      const signature = signatureOf(check, sentence);
+    for (const violation of file.info.verdict.violations) {
+      const signature = violationKey(violation);
       if (!failures.has(signature)) failures.set(signature, file);
     }
     options.onRun?.(now());
@@ -118,7 +115,7 @@ function pickKept(kept: readonly Kept[], random: RandomStream): Kept {
 }
 
 interface MutationWorld {
-  readonly members: number;
+  readonly members: readonly number[];
   readonly endNs: number;
 }
 
@@ -160,7 +157,7 @@ const moved: Mutation = (list, random) => {
 const retargeted: Mutation = (list, random, { members }) => {
   if (list.length === 0) return list;
   const at = random.below(list.length);
-  const member = 1 + random.below(members);
+  const member = random.pick(members);
   return list.map((each, i) => (i === at && 'member' in each ? { ...each, member } : each));
 };
 
@@ -218,7 +215,9 @@ interface Seen {
  * grow are left out, so that two runs in the same situation count as one.
  */
 export function coverageOf({ trace, info }: RunFile): ReadonlySet<string> {
-  const members = info.lanes.filter(({ kind }) => kind === 'member').map(({ id }) => id);
+  const members = info.lanes
+    .filter(({ kind }) => kind === 'member' || kind === 'machine')
+    .map(({ id }) => id);
   const seen = new Map(
     members.map((id): [number, Seen] => [id, { isUp: false, role: 0, term: 0, commit: 0, last: 0 }]),
   );

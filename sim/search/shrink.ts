@@ -12,18 +12,11 @@
  *     times           round moments, last of all
  */
 import { nsPerMs } from '../../core/limits.ts';
-import {
-  type Intervention,
-  type InterventionAction,
-  isWord,
-  plainer,
-  renumbered,
-} from '../faults/intervention.ts';
-import type { AnyRequest, System } from '../run/run.ts';
+import { type Intervention, type InterventionAction, isWord } from '../faults/intervention.ts';
+import { type Layout, layoutOf } from '../run/layout.ts';
+import { type RunRequest, runScenario } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { argument, Kind } from '../trace/kinds.ts';
-import type { Violation } from '../trace/run_info.ts';
-import type { Trace } from '../trace/trace.ts';
 import {
   activeClients,
   caseOf,
@@ -37,6 +30,8 @@ import {
   type ShrinkCase,
   withLoad,
 } from './candidates.ts';
+import type { Violation } from '../trace/violation.ts';
+import { type FaultRegistry, faultsOf } from '../faults/registry.ts';
 
 /** There is nothing to shrink: the run passes, or its violation does not come again. */
 export class ShrinkError extends Error {
@@ -69,35 +64,27 @@ const pairsMax = 16;
 /**
  * Makes a failing run smaller for as long as `goOn` says: fewer interventions, client operations, clients and members, less time,
  * plainer parameters. Every candidate is a whole deterministic run, and counts only if it has the same violation: of the same check,
- * with the same signature. Throws ShrinkError if there is none to begin with.
+ * with the same `violationKey`. Throws ShrinkError if there is none to begin with.
  */
-export function shrink<Request extends AnyRequest>(
-  system: System<Request>,
-  request: NoInfer<Request>,
-  options: ShrinkOptions,
-): Shrunk {
-  const { file, violation } = failing(system, request, options.check);
+export function shrink(request: RunRequest, options: ShrinkOptions): Shrunk {
+  const { file, violation } = failing(request, options.check);
   const base = { ...request, interventions: file.info.interventions };
-  const search = new Search(system, base, file, violation, options);
+  const search = new Search(base, file, violation, options);
   const before = caseOf(file.info);
-  const machines = { spares: request.scenario.spares ?? 0 };
-  const exhausted = runPasses(search, passesFor(request, machines));
+  const layout = layoutOf(request.scenario, request);
+  const exhausted = runPasses(search, passesFor(request, layout));
   const { tried, accepted, current: after } = search;
   return { file: search.file, violation: search.violation, before, after, tried, accepted, exhausted };
 }
 
-function failing(
-  system: System,
-  request: AnyRequest,
-  check: string | undefined,
-): { file: RunFile; violation: Violation } {
-  const first = system.run(request);
+function failing(request: RunRequest, check: string | undefined): { file: RunFile; violation: Violation } {
+  const first = runScenario(request);
   const { violations, passed } = first.info.verdict;
   if (violations.length === 0)
     throw new ShrinkError(`the run ${passed ? 'passes' : 'is undecided'}: there is no violation to keep`);
-  const violation = violations.find((each) => check === undefined || each.check === check);
+  const violation = violations.find((each) => check === undefined || each.id === check);
   if (violation === undefined) {
-    const names = [...new Set(violations.map((each) => each.check))].join(', ');
+    const names = [...new Set(violations.map((each) => each.id))].join(', ');
     throw new ShrinkError(`the run has no violation of "${String(check)}"; it has: ${names}`);
   }
   return { file: first, violation };
@@ -108,7 +95,9 @@ interface Pass {
   readonly run: (search: Search) => void;
 }
 
-function passesFor(request: AnyRequest, machines: Machines): readonly Pass[] {
+function passesFor(request: RunRequest, { groups, primary, sizes }: Layout): readonly Pass[] {
+  const faults = faultsOf(request.scenario);
+  const machines = { faults, others: sizes.machines - primary.members.length };
   const passes: Pass[] = [
     { name: 'time', run: shortenRun },
     { name: 'words', run: removeWords },
@@ -123,13 +112,13 @@ function passesFor(request: AnyRequest, machines: Machines): readonly Pass[] {
     { name: 'time', run: shortenRun },
     { name: 'operations', run: removeOperations },
     { name: 'pairs', run: removePairsOfInterventions },
-    { name: 'parameters', run: simplifyActions },
+    { name: 'parameters', run: (search) => simplifyActions(search, faults) },
     { name: 'clients', run: (search) => removeIdleClients(search, machines) },
   ];
-  if (request.scenario.machines !== undefined)
-    return passes.filter(({ name }) => !['members', 'clients', 'operations'].includes(name));
-  // Who runs on which imported directory is given.
-  return request.imported === undefined ? passes : passes.filter(({ name }) => name !== 'members');
+  // Other services may refer to members by name, and imported directories belong to particular members.
+  const isResizable =
+    groups.length === 1 && primary.service.membersMin !== undefined && request.imported === undefined;
+  return isResizable ? passes : passes.filter(({ name }) => name !== 'members');
 }
 
 /**
@@ -411,30 +400,28 @@ function removeOperations(search: Search): void {
 /** The operations that a client does now, as far as it came with them. */
 function keptOperations({ current, file }: Search, client: number): PlacedOperation[] {
   if (!isActive(current, client)) return [];
-  const times = invocationTimes(file.trace, file.info.lanes.length - 1 - current.clients + client);
+  const times = invocationTimes(file, file.info.lanes.length - 1 - current.clients + client);
   const ranges = loadOf(current, client);
   const numbers = ranges === null ? times.map((_, i) => i + 1) : numbersIn(ranges);
   return numbers.slice(0, times.length).map((number, i) => ({ number, atNs: times[i] as number }));
 }
 
 /** When the operations of the script on a client's lane began. What a client does by itself in between is none of the script. */
-function invocationTimes(trace: Trace, lane: number): number[] {
-  const text = argument('invoke', 'text');
+function invocationTimes({ info, trace }: RunFile, lane: number): number[] {
+  const operation = argument('invoke', 'operation');
+  const unscripted = new Set(info.unscriptedOperations);
   const times: number[] = [];
   for (let i = 0; i < trace.length; i++) {
     if (trace.kinds[i] !== Kind.invoke || trace.lanes[i] !== lane) continue;
-    if (!byItself.some((words) => trace.text(i, text).startsWith(words)))
-      times.push(trace.timesNs[i] as number);
+    if (!unscripted.has(trace.arg(i, operation))) times.push(trace.timesNs[i] as number);
   }
   return times;
 }
 
-/** Keeping leases alive, and signing in. */
-const byItself = ['{"words":"renew lease', '{"words":"authenticate'];
-
-/** How many machines are no members at first: endpoints of clients come after them. */
+/** The number of machines besides the primary service's members. The clients are numbered after them. */
 interface Machines {
-  readonly spares: number;
+  readonly faults: FaultRegistry;
+  readonly others: number;
 }
 
 /** Fewer members: whoever goes, those after it move up, and what was done to it is left out. */
@@ -446,30 +433,30 @@ function removeMembers(search: Search, machines: Machines): void {
   }
 }
 
-function withoutMember(from: ShrinkCase, member: number, { spares }: Machines): ShrinkCase {
+function withoutMember(from: ShrinkCase, member: number, { others, faults }: Machines): ShrinkCase {
   const gone = new Map<number, number>();
-  const endpoints = from.members + spares + from.clients;
+  const endpoints = from.members + others + from.clients;
   for (let endpoint = 1; endpoint <= endpoints; endpoint++) {
     if (endpoint !== member) gone.set(endpoint, endpoint > member ? endpoint - 1 : endpoint);
   }
-  return { ...from, members: from.members - 1, interventions: renumbered(from.interventions, gone) };
+  return { ...from, members: from.members - 1, interventions: faults.renumbered(from.interventions, gone) };
 }
 
 /** Clients that do nothing are taken out of the world, and those after them move up: their scripts then draw from other streams. */
-function removeIdleClients(search: Search, { spares }: Machines): void {
+function removeIdleClients(search: Search, machines: Machines): void {
   // The first client asks at the end whether the cluster works, so one always stays.
   for (let client = search.current.clients; client >= 1; client--) {
     const { current } = search;
     if (search.over || current.clients === 1) return;
     if (activeClients(current).includes(client)) continue;
-    search.attempt(withoutClient(current, client, spares));
+    search.attempt(withoutClient(current, client, machines));
   }
 }
 
-function withoutClient(from: ShrinkCase, client: number, spares: number): ShrinkCase {
-  const endpoint = from.members + spares + client;
+function withoutClient(from: ShrinkCase, client: number, { others, faults }: Machines): ShrinkCase {
+  const endpoint = from.members + others + client;
   const moved = new Map<number, number>();
-  for (let each = 1; each <= from.members + spares + from.clients; each++) {
+  for (let each = 1; each <= from.members + others + from.clients; each++) {
     if (each !== endpoint) moved.set(each, each > endpoint ? each - 1 : each);
   }
   const clients = new Map<number, number>();
@@ -479,7 +466,7 @@ function withoutClient(from: ShrinkCase, client: number, spares: number): Shrink
   let next: ShrinkCase = {
     ...from,
     clients: from.clients - 1,
-    interventions: renumbered(from.interventions, moved, clients),
+    interventions: faults.renumbered(from.interventions, moved, clients),
     load: [],
   };
   for (let each = 1; each <= from.clients; each++) {
@@ -491,12 +478,12 @@ function withoutClient(from: ShrinkCase, client: number, spares: number): Shrink
 }
 
 /** Plainer parameters: each intervention becomes the plainest of its kind that still does it. */
-function simplifyActions(search: Search): void {
+function simplifyActions(search: Search, faults: FaultRegistry): void {
   for (let i = 0; i < search.current.interventions.length; i++) {
     for (let changed = true; changed && !search.over;) {
       const each = search.current.interventions[i];
       if (each === undefined) return;
-      changed = plainer(each).some((action) => replaceAt(search, i, action));
+      changed = faults.shrinkCandidates(each).some((action) => replaceAt(search, i, action));
     }
   }
 }

@@ -1,26 +1,23 @@
 /** What is left of a shrunk run, in words: a line for each fault and each call, in the order of time. */
 import { nsPerMs } from '../../core/limits.ts';
 import { timesText } from '../checkers/linearizability/report.ts';
-import type { NameOf } from '../faults/fault.ts';
-import { interventionLine, isWord, shortMoment } from '../faults/intervention.ts';
-import { finalKey } from '../run/run.ts';
+import { isWord, shortMoment } from '../faults/intervention.ts';
+import { finalKey } from '../run/partial_workload.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { argument, type KindName } from '../trace/kinds.ts';
 import { eventsOfKind } from '../trace/trace.ts';
-import { knobText } from '../trace/moment_text.ts';
+import { knobText } from '../base/moment_text.ts';
 import type { ShrinkCase } from './candidates.ts';
+import { FaultRegistry } from '../faults/registry.ts';
 
 /** Of more than this, only what each client does how often is told. */
 const callsShownMax = 12;
 
 export function leftInWords(file: RunFile, { interventions, knobs }: ShrinkCase): string[] {
-  const { lanes } = file.info;
-  const nameOf: NameOf = (endpoint) => lanes[endpoint]?.name ?? `endpoint ${endpoint}`;
+  const registry = new FaultRegistry();
   const faults = interventions
     .filter((each) => !isWord(each))
-    .map((each) => ({ atNs: each.atNs, line: interventionLine(each, nameOf) }));
-  // What a program asks is its own affair: none of it can be left out.
-  if (file.info.options.programs === true) return faults.map(({ line }) => line);
+    .map((each) => ({ atNs: each.atNs, line: registry.describeTimed(each, file.info).message }));
   const calls = [...loadCalls(file), ...watchesOpened(file)];
   const isLittle = calls.length <= callsShownMax;
   const shown = isLittle ? calls.map((call) => ({ ...call, line: callLine(call) })) : [];
@@ -33,6 +30,7 @@ export function leftInWords(file: RunFile, { interventions, knobs }: ShrinkCase)
 interface LoadCall {
   readonly atNs: number;
   readonly client: string;
+  readonly kind: string;
   readonly words: string;
 }
 
@@ -40,19 +38,29 @@ function callLine({ atNs, client, words }: LoadCall): string {
   return `at ${shortMoment(atNs)}  ${client}: ${words}`;
 }
 
-/** Of etcd's calls their first word; requests to other systems are data, of which one field may say what they are. */
-function verbOf(words: string): string {
-  if (!/^[[{]/.test(words)) return /^(?:(?:user|role|auth) )?\S+/.exec(words)?.[0] ?? '';
-  return /"(?:f|op|type|kind)": ?"([^"]+)"/.exec(words)?.[1] ?? 'asks';
+/** What an invocation is counted as. One without a `kind` has no arguments, so its description is its name. */
+function kindOf(json: string): string {
+  const { kind, words = '' } = JSON.parse(json) as { readonly kind?: string; readonly words?: string };
+  if (kind !== 'other') return kind ?? words;
+  // For `client.ask`, this field holds the serialized request, which may name its own kind.
+  try {
+    const request = Object(JSON.parse(words)) as Readonly<Record<string, unknown>>;
+    return (
+      ['f', 'op', 'type', 'kind'].map((name) => request[name]).find((value) => typeof value === 'string') ??
+      'asks'
+    );
+  } catch {
+    // It has a value that JSON lacks, such as a Set.
+    return 'asks';
+  }
 }
 
 /** `c2, all the time: put 20 times, watch 3 times`. */
 function countedByClient(calls: readonly LoadCall[]): string[] {
   const byClient = new Map<string, Map<string, number>>();
-  for (const { client, words } of calls) {
+  for (const { client, kind } of calls) {
     const counts = byClient.get(client) ?? new Map<string, number>();
-    const what = verbOf(words);
-    byClient.set(client, counts.set(what, (counts.get(what) ?? 0) + 1));
+    byClient.set(client, counts.set(kind, (counts.get(kind) ?? 0) + 1));
   }
   return [...byClient]
     .sort(([a], [b]) => (a < b ? -1 : 1))
@@ -69,7 +77,12 @@ export function loadCalls(file: RunFile): readonly LoadCall[] {
   const calls: LoadCall[] = [];
   for (const call of clientEvents(file, 'invoke')) {
     if (call.json.includes(`"${finalKey}"`)) break;
-    calls.push({ atNs: call.atNs, client: call.client, words: callWords(call.json) });
+    calls.push({
+      atNs: call.atNs,
+      client: call.client,
+      kind: kindOf(call.json),
+      words: callWords(call.json),
+    });
   }
   return calls;
 }
@@ -82,7 +95,7 @@ function watchesOpened(file: RunFile): readonly LoadCall[] {
     if (kind !== 'opened' || atNs > endNs) continue;
     const range = rangeEnd === undefined ? '' : `..${rangeEnd}`;
     const from = startRevision === undefined ? '' : ` from revision ${startRevision} on`;
-    watches.push({ atNs, client, words: `watch ${key ?? ''}${range}${from}` });
+    watches.push({ atNs, client, kind: 'watch', words: `watch ${key ?? ''}${range}${from}` });
   }
   return watches;
 }
@@ -100,7 +113,10 @@ function* clientEvents(
 ): Generator<{ readonly atNs: number; readonly client: string; readonly json: string }> {
   const text = argument(kind, 'text');
   for (const index of eventsOfKind(trace, kind)) {
-    const client = info.lanes[trace.lanes[index] as number]?.name ?? '';
+    const lane = info.lanes[trace.lanes[index] as number];
+    // A program's own requests are not part of the workload, so the shrinker cannot remove them.
+    if (lane?.kind !== 'client') continue;
+    const client = lane.name;
     yield { atNs: trace.timesNs[index] as number, client, json: trace.text(index, text) };
   }
 }

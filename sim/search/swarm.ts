@@ -1,13 +1,14 @@
 /**
- * Many runs: which ones a campaign has, what is kept of each, and what all together say. Failures count by signature: their sentence without
- * what differs from run to run. Now and then a run has a planted bug, the canary; if none of these fails, it is the swarm that is broken.
+ * Many runs: which ones a campaign has, what is kept of each, and what all together say. Failures are grouped by
+ * `violationKey`. Now and then a run has a planted bug, the canary; if none of these fails, it is the swarm that is broken.
  */
 import { assert } from '../../core/base/assert.ts';
 import { compareStrings } from '../../core/base/bytes.ts';
 import { isWord } from '../faults/intervention.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { RunInfo, RunOptions } from '../trace/run_info.ts';
-import { eventsOfKind } from '../trace/trace.ts';
+import { msg, type StructuredMessage } from '../base/message.ts';
+import { createViolation, violationKey, type Violation } from '../trace/violation.ts';
 
 /** Which runs a swarm makes, as data: the same plan names the same runs in the same order on every machine. */
 export interface SwarmPlan {
@@ -96,13 +97,9 @@ export interface SwarmResult {
   readonly failures: readonly Failure[];
 }
 
-interface Failure {
-  readonly check: string;
-  /** What failures of one cause have in common. */
+interface Failure extends Violation {
+  /** Failures are grouped by this key, which is derived from `violationKey`. */
   readonly signature: string;
-  readonly sentence: string;
-  readonly lines: readonly string[];
-  readonly atNs: number;
 }
 
 export interface Timing {
@@ -134,19 +131,19 @@ export function resultOf(file: RunFile, isCanary: boolean, timing: Timing): Swar
     reached: goals(true),
     missed: goals(false),
     faults: faultsOf(info),
-    ...failpointsOf(file),
+    ...failpointsOf(info),
     failures: verdict.passed ? [] : failuresOf(info),
   };
 }
 
-/** The result of a run that threw, or never ended. `reason`: one sentence; `lines`: where, if that is known. */
+/** The result of a run that threw, or never ended. `origin` separates unrelated exceptions. */
 export function brokenResult(
   run: { readonly scenario: string; readonly seed: string; readonly canary: boolean },
   options: RunOptions,
-  broken: { readonly check: string; readonly reason: string; readonly lines: readonly string[] },
+  violation: Violation,
   timing: Timing,
+  origin?: string,
 ): SwarmResult {
-  const { check, reason: sentence, lines } = broken;
   return {
     ...sizesOf(options),
     scenario: run.scenario,
@@ -161,9 +158,7 @@ export function brokenResult(
     reached: [],
     missed: [],
     faults: {},
-    failures: [
-      { check, signature: signatureOf(check, sentence), sentence, lines: lines.slice(0, linesMax), atNs: 0 },
-    ],
+    failures: [failure(violation, origin)],
   };
 }
 
@@ -181,17 +176,11 @@ function faultsOf({ interventions }: RunInfo): Record<string, number> {
   return sortedRecord(counts);
 }
 
-/** What a member says when a failpoint has ended it. */
-const endedAt = /^n\d+ ended at (\w+)$/;
-
-function failpointsOf({ info, trace }: RunFile): Pick<SwarmResult, 'failpoints'> {
+function failpointsOf(info: RunInfo): Pick<SwarmResult, 'failpoints'> {
   const counts = new Map<string, number>();
   for (const action of info.interventions) if (action.kind === 'failpoint') counts.set(action.site, 0);
   if (counts.size === 0) return {};
-  for (const row of eventsOfKind(trace, 'note')) {
-    const site = endedAt.exec(trace.text(row, 0))?.[1];
-    if (site !== undefined) counts.set(site, (counts.get(site) ?? 0) + 1);
-  }
+  for (const site of info.summary.firedFailpoints ?? []) counts.set(site, (counts.get(site) ?? 0) + 1);
   return { failpoints: sortedRecord(counts) };
 }
 
@@ -201,20 +190,21 @@ function sortedRecord(counts: ReadonlyMap<string, number>): Record<string, numbe
 }
 
 function failuresOf({ verdict }: RunInfo): Failure[] {
-  const found = verdict.violations
-    .slice(0, failuresMax)
-    .map(({ check, sentence, lines, atNs }) => failure(check, sentence, lines, atNs));
-  if (found.length > 0) return found;
+  if (verdict.violations.length > 0)
+    return verdict.violations.slice(0, failuresMax).map((each) => failure(each));
   // Nothing broke, and yet it did not pass: a check that came to no end.
   return verdict.checks
     .filter(({ status }) => status === 'unknown' || status === 'violated')
     .slice(0, failuresMax)
-    .map(({ name, status, detail }) => failure(name, `${status}: ${detail}`, [], 0));
+    .map(({ id, status, detail = '' }) =>
+      failure(createViolation(id, msg('check/undecided', '{status}: {detail}', { status, detail }), 0)),
+    );
 }
 
-function failure(check: string, sentence: string, lines: readonly string[], atNs: number): Failure {
-  const signature = signatureOf(check, sentence);
-  return { check, signature, sentence, lines: lines.slice(0, linesMax), atNs };
+function failure(violation: Violation, origin?: string): Failure {
+  const key = violationKey(violation);
+  const signature = origin === undefined ? key : `${key} ${origin}`;
+  return { ...violation, signature, details: violation.details.slice(0, linesMax) };
 }
 
 /** All results of a swarm, counted. */
@@ -298,18 +288,36 @@ export function tally(results: readonly SwarmResult[]): SwarmTally {
 }
 
 /** Why a swarm is red, a sentence each; none if it is green. */
-export function redReasons(counted: SwarmTally, goalRuns: number): string[] {
-  const reasons: string[] = [];
+export function redReasons(counted: SwarmTally, goalRuns: number): StructuredMessage[] {
+  const reasons: StructuredMessage[] = [];
   const { failedRuns, runs, canary: watched, disagreements } = counted;
-  if (failedRuns > 0) reasons.push(`${failedRuns} of ${runs} runs failed`);
+  if (failedRuns > 0)
+    reasons.push(msg('swarm/runs-failed', '{failedRuns} of {runs} runs failed', { failedRuns, runs }));
   for (const { scenario, goal, of } of unreachedGoals(counted, goalRuns)) {
-    reasons.push(`${scenario} never reached this in ${of} runs: ${goal}`);
+    reasons.push(
+      msg('swarm/goal-missed', '{scenario} never reached this in {runs} runs: {goal}', {
+        scenario,
+        runs: of,
+        goal,
+      }),
+    );
   }
   if (watched.runs > 0 && watched.found === 0) {
-    reasons.push(`the canary, ${watched.bug}, was not found in ${watched.runs} runs`);
+    reasons.push(
+      msg('swarm/canary-missed', 'the canary, {bug}, was not found in {runs} runs', {
+        bug: watched.bug,
+        runs: watched.runs,
+      }),
+    );
   }
   for (const { scenario, seed, digests } of disagreements) {
-    reasons.push(`${scenario} seed ${seed} is not deterministic: it gave the digests ${digests.join(', ')}`);
+    reasons.push(
+      msg(
+        'swarm/nondeterminism',
+        '{scenario} seed {seed} is not deterministic: it gave the digests {digests}',
+        { scenario, seed, digests },
+      ),
+    );
   }
   return reasons;
 }
@@ -436,39 +444,4 @@ function totals(each: readonly Readonly<Record<string, number>>[]): Record<strin
     for (const [name, count] of Object.entries(record)) counts.set(name, (counts.get(name) ?? 0) + count);
   }
   return sortedRecord(counts);
-}
-
-/**
- * What failures of one cause have in common: a sentence without what differs from seed to seed. Numbers, digests, quoted texts and
- * what stands in parentheses are left out, so `n2 lost entry 17 (term 3)` and `n4 lost entry 9 (term 2)` are the same failure. How
- * many members, keys or reasons a sentence lists is left out, too: `n1, n2 and n5` counts as `n3`.
- */
-export function normalisedSentence(sentence: string): string {
-  const general = sentence
-    .replace(/"(?:[^"\\]|\\.)*"/g, '"…"')
-    .replace(/\([^()]*\)/g, '(…)')
-    .replace(/\b(?=[0-9a-f]*\d)[0-9a-f]{8,}\b/g, 'H')
-    .replace(/\d+(?:[.,:]\d+)*/g, 'N')
-    .replace(/\s+/g, ' ')
-    .trim();
-  return withoutRepeatedClauses(general.replace(repeatedItems, '$1'));
-}
-
-/**
- * Items of a list that no longer differ: names of members, clients and keys with a number, with their value or
- * without, quoted texts, digests, numbers.
- */
-const repeatedItems = /(?<![\w…])(\w*(?:N|H)(?: = "…")?|"…")(?:(?:,? (?:and|or) |, )\1(?![\w…]))+/g;
-
-/** Of clauses between `;` or `,` that read the same, the first: `nN is down; nN is cut; nN is down` lists members, each with its reason. */
-function withoutRepeatedClauses(text: string): string {
-  return text
-    .split(': ')
-    .map((part) => ['; ', ', '].reduce((rest, mark) => [...new Set(rest.split(mark))].join(mark), part))
-    .join(': ');
-}
-
-/** Failures with the same signature are told as one. */
-export function signatureOf(check: string, sentence: string): string {
-  return `${check}: ${normalisedSentence(sentence)}`;
 }

@@ -11,7 +11,7 @@
 import { assert } from '../../core/base/assert.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import type { Intervention } from '../faults/intervention.ts';
-import type { AnyRequest, AnyRun, History, System } from '../run/run.ts';
+import { openRun, type Run, type RunRequest } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { Kind } from '../trace/kinds.ts';
 import type { Trace } from '../trace/trace.ts';
@@ -58,7 +58,7 @@ export interface TimelineOptions {
 }
 
 /** A world at a virtual time. It may be looked at until the next seek. */
-interface Moment<Run> {
+interface Moment {
   readonly run: Run;
   /** Where it stands: the time that was asked for, or the end of the load if that is earlier. */
   readonly nowNs: number;
@@ -68,13 +68,13 @@ interface Moment<Run> {
 }
 
 /** A world on its way to its place, or beyond it. */
-interface Walking<Run> {
+interface Walking {
   readonly run: Run;
   nowNs: number;
 }
 
 /** The first run of all: how much there is to do until when. */
-interface Survey<Run> extends Walking<Run> {
+interface Survey extends Walking {
   /** Rows of the trace that are counted. */
   looked: number;
   work: number;
@@ -85,7 +85,7 @@ interface Survey<Run> extends Walking<Run> {
 }
 
 /** Where a world is to stand still. */
-interface Place<Run> {
+interface Place {
   readonly atNs: number;
   run: Run | null;
 }
@@ -94,36 +94,34 @@ interface Place<Run> {
  * A run at any of its times. The first thing that `refill` does is to run the whole once: then it knows how much work there is when, and the
  * places are as far apart in work, not in time, for a second of an election storm costs ten of a calm one.
  */
-export class Timeline<Run extends AnyRun, Request extends AnyRequest = AnyRequest> {
-  private readonly system: System<AnyRequest, Run>;
-  readonly request: AnyRequest;
+export class Timeline {
+  readonly request: RunRequest;
   private readonly keyframes: number;
   /** How much work there is at least from a place to the next: ms if there is a clock, else events. */
   private readonly apart: number;
   private readonly clock: (() => number) | undefined;
   private readonly bytesMax: number;
   /** Ascending; the first stands at the start. None before the whole was run once. */
-  private places: readonly Place<Run>[] = [];
-  private survey: Survey<Run> | null;
-  /** What was written down of the whole run, once it is known: all worlds begin alike, so they share it. */
-  private whole: { readonly trace: Trace; readonly history: History } | null = null;
+  private places: readonly Place[] = [];
+  private survey: Survey | null;
+  /** The whole run, once it is known. All worlds begin alike, so they share its records. */
+  private whole: Run | null = null;
   /** The world of the last seek. */
-  private visited: Walking<Run> | null = null;
-  private filling: (Walking<Run> & { readonly place: Place<Run> }) | null = null;
+  private visited: Walking | null = null;
+  private filling: (Walking & { readonly place: Place }) | null = null;
   private endNs: number;
 
-  constructor(system: System<Request, Run>, request: NoInfer<Request>, options: TimelineOptions = {}) {
+  constructor(request: RunRequest, options: TimelineOptions = {}) {
     const { keyframes = defaultKeyframes, eventsApart = defaultEventsApart, clock } = options;
     const { msApart = defaultMsApart, megabytes = defaultMegabytes } = options;
     this.apart = clock === undefined ? eventsApart : msApart;
     assert(keyframes >= 1 && this.apart > 0, 'a timeline has a keyframe, and work between two');
-    this.system = system;
     this.request = request;
     this.endNs = (request.durationMs ?? request.scenario.durationMs) * nsPerMs;
     this.keyframes = keyframes;
     this.clock = clock;
     this.bytesMax = megabytes * 1_000_000;
-    this.survey = { run: system.open(request), nowNs: 0, looked: 0, work: 0, workAt: [0], diskBytes: 0 };
+    this.survey = { run: openRun(request), nowNs: 0, looked: 0, work: 0, workAt: [0], diskBytes: 0 };
   }
 
   /** Worlds in memory. */
@@ -142,7 +140,7 @@ export class Timeline<Run extends AnyRun, Request extends AnyRequest = AnyReques
    * The world at this time, every event of that time included: the nearest before it is run forward, or a new one from the start if
    * there is none.
    */
-  seek(atNs: number): Moment<Run> {
+  seek(atNs: number): Moment {
     const world = this.take(atNs);
     const { trace } = world.run;
     const [fromNs, fromEvents] = [world.nowNs, trace.length];
@@ -164,7 +162,7 @@ export class Timeline<Run extends AnyRun, Request extends AnyRequest = AnyReques
     const { place } = filling;
     filling.nowNs = filling.run.runUntil(Math.min(place.atNs, filling.nowNs + sliceNs));
     if (filling.nowNs >= place.atNs) {
-      if (this.whole !== null) filling.run.history.shareWith(this.whole.history);
+      if (this.whole !== null) filling.run.shareWith(this.whole);
       for (const disk of filling.run.disks) disk.settle();
       place.run = filling.run;
       this.filling = null;
@@ -172,10 +170,10 @@ export class Timeline<Run extends AnyRun, Request extends AnyRequest = AnyReques
     return true;
   }
 
-  private goOnWithSurvey(survey: Survey<Run>, sliceNs: number): void {
+  private goOnWithSurvey(survey: Survey, sliceNs: number): void {
     const stepNs = Math.ceil(this.endNs / marks);
     const towardsNs = Math.min(this.endNs, survey.nowNs + sliceNs);
-    const { trace, disks, history } = survey.run;
+    const { trace, disks } = survey.run;
     while (survey.nowNs < towardsNs) {
       const nextNs = Math.min(this.endNs, survey.nowNs + stepNs);
       const beganMs = this.clock?.() ?? 0;
@@ -188,7 +186,7 @@ export class Timeline<Run extends AnyRun, Request extends AnyRequest = AnyReques
       if (survey.nowNs < nextNs) this.endNs = survey.nowNs;
       if (survey.nowNs >= this.endNs) {
         this.places = this.chosenPlaces(survey, stepNs);
-        this.whole = { trace, history };
+        this.whole = survey.run;
         this.survey = null;
         return;
       }
@@ -196,7 +194,7 @@ export class Timeline<Run extends AnyRun, Request extends AnyRequest = AnyReques
   }
 
   /** As much work from each to the next, and no more of them than there is memory for. */
-  private chosenPlaces({ workAt, work: total, diskBytes }: Survey<Run>, stepNs: number): Place<Run>[] {
+  private chosenPlaces({ workAt, work: total, diskBytes }: Survey, stepNs: number): Place[] {
     const eachBytes = worldBytes + (bytesPerDiskByte * diskBytes) / workAt.length;
     const most = Math.min(this.keyframes, Math.floor(this.bytesMax / eachBytes));
     const count = Math.max(1, Math.min(most, Math.floor(total / this.apart)));
@@ -219,7 +217,7 @@ export class Timeline<Run extends AnyRun, Request extends AnyRequest = AnyReques
       );
     const { run } = this.hasFaultsOf(fork)
       ? this.take(fork.atNs - 1)
-      : { run: this.system.open(beginningOf(this.request, recorded, fork.rest)) };
+      : { run: openRun(beginningOf(this.request, recorded, fork.rest)) };
     run.runUntil(fork.atNs - 1);
     run.trace.writeAlone();
     if (fork.rest === 'nemesis') checkSameBeginning(run, recorded, fork.atNs);
@@ -234,7 +232,7 @@ export class Timeline<Run extends AnyRun, Request extends AnyRequest = AnyReques
   }
 
   /** The nearest world at or before a time, taken away from where it was; a new one if there is none. */
-  private take(atNs: number): Walking<Run> {
+  private take(atNs: number): Walking {
     const { visited } = this;
     const place = this.places.findLast((each) => each.run !== null && each.atNs <= atNs);
     if (visited !== null && visited.nowNs <= atNs && visited.nowNs >= (place?.atNs ?? 0)) {
@@ -248,9 +246,9 @@ export class Timeline<Run extends AnyRun, Request extends AnyRequest = AnyReques
   }
 
   /** A new world for the place that misses one: the nearest to where the person looks, of two the earlier. */
-  private nextFilling(): (Walking<Run> & { readonly place: Place<Run> }) | null {
+  private nextFilling(): (Walking & { readonly place: Place }) | null {
     const lookedNs = this.visited?.nowNs ?? 0;
-    let best: Place<Run> | null = null;
+    let best: Place | null = null;
     for (const place of this.places) {
       if (place.run !== null) continue;
       if (best === null || Math.abs(place.atNs - lookedNs) < Math.abs(best.atNs - lookedNs)) best = place;
@@ -260,20 +258,15 @@ export class Timeline<Run extends AnyRun, Request extends AnyRequest = AnyReques
 
   /** A new world at the start of the run. */
   private open(): Run {
-    const run = this.system.open(this.request);
+    const run = openRun(this.request);
     if (this.whole !== null) run.trace.writeInto(this.whole.trace);
     return run;
   }
 }
 
 /** The whole file of a fork of a run, from its start. */
-export function forkRun<Request extends AnyRequest>(
-  system: System<Request>,
-  request: NoInfer<Request>,
-  recorded: readonly Intervention[],
-  fork: Fork,
-): RunFile {
-  return new Timeline(system, beginningOf(request, recorded, fork.rest), { keyframes: 1 })
+export function forkRun(request: RunRequest, recorded: readonly Intervention[], fork: Fork): RunFile {
+  return new Timeline(beginningOf(request, recorded, fork.rest), { keyframes: 1 })
     .fork(fork, recorded)
     .close();
 }
@@ -333,7 +326,7 @@ function checkTimes(atNs: number, interventions: readonly Intervention[]): void 
  * Goes on otherwise from where an open run stands: just before `atNs`. `request` is what was opened. Afterwards `run.close()` gives the
  * fork's file, an ordinary one.
  */
-function goOnOtherwise(run: AnyRun, { atNs, rest, interventions }: Fork): void {
+function goOnOtherwise(run: Run, { atNs, rest, interventions }: Fork): void {
   checkTimes(atNs, interventions);
   const { nowNs } = run;
   if (nowNs >= atNs)
@@ -343,17 +336,13 @@ function goOnOtherwise(run: AnyRun, { atNs, rest, interventions }: Fork): void {
 }
 
 /** The request that runs a fork's beginning. With `nemesis` the scenario's own script runs from the start, else the record is played. */
-export function beginningOf<Request extends AnyRequest>(
-  request: Request,
-  recorded: readonly Intervention[],
-  rest: Rest,
-): Request {
+export function beginningOf(request: RunRequest, recorded: readonly Intervention[], rest: Rest): RunRequest {
   const { interventions: _, ...live } = request;
-  return rest === 'nemesis' ? (live as Request) : { ...request, interventions: recorded };
+  return rest === 'nemesis' ? (live as RunRequest) : { ...request, interventions: recorded };
 }
 
 /** Throws ForkError unless what the nemesis did until now is what was recorded. */
-export function checkSameBeginning(run: AnyRun, recorded: readonly Intervention[], atNs: number): void {
+export function checkSameBeginning(run: Run, recorded: readonly Intervention[], atNs: number): void {
   const before = JSON.stringify(recorded.filter((each) => each.atNs < atNs));
   if (JSON.stringify(run.interventions) === before) return;
   throw new ForkError(

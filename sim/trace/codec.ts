@@ -11,17 +11,14 @@
  * The page draws from these arrays (`decodeColumns`); whoever compares or replays runs wants a `Trace` made of them (`decodeRunFile`).
  */
 import { assert } from '../../core/base/assert.ts';
-import { crc32c, fromBytes, fromText, toBytes, toText } from '../../core/base/bytes.ts';
+import { fromBytes, fromText, toBytes, toText } from '../../core/base/bytes.ts';
+import { crc32c } from '../../core/base/crc32c.ts';
 import { arityOfKind, kindSchemas, traceVersion } from './kinds.ts';
 import { parsedJson } from '../../sim/trace/outside.ts';
-import {
-  checkedInfo,
-  type RecordedEvents,
-  type RecordedRun,
-  type RunInfo,
-  TraceFormatError,
-} from './run_info.ts';
+import { type RecordedEvents, type RecordedRun, type RunInfo, TraceFormatError } from './run_info.ts';
 import { Digest, digestOfParts, Trace } from './trace.ts';
+import { msg } from '../base/message.ts';
+import { checkedInfo } from './run_info_schema.ts';
 
 const magic = 'detcdtrc';
 
@@ -150,7 +147,9 @@ export function decodeColumns(
 
 function checkDigest({ digest }: RunInfo, found: string): void {
   if (found !== digest)
-    throw new TraceFormatError(`expected digest ${digest} over its events, found ${found}`);
+    throw new TraceFormatError(
+      msg('trace/wrong-digest', 'expected digest {digest} over its events, found {found}', { digest, found }),
+    );
 }
 
 /** Whether a file is one of JSON lines and not the columnar one: a JSON object begins it. */
@@ -172,11 +171,21 @@ function readSections(bytes: Uint8Array, verify: boolean): Uint8Array[] {
   const found = fromBytes(bytes.subarray(0, magic.length));
   if (found !== magic) {
     const shown = found.length === 0 ? 'an empty file' : JSON.stringify(toText(found));
-    throw new TraceFormatError(`not a detcd trace: expected it to begin with "${magic}", found ${shown}`);
+    throw new TraceFormatError(
+      msg('trace/wrong-magic', 'not a detcd trace: expected it to begin with "{magic}", found {found}', {
+        magic,
+        found: shown,
+      }),
+    );
   }
   const version = readU32(bytes, magic.length, 'version');
   if (version !== traceVersion) {
-    throw new TraceFormatError(`expected trace format version ${traceVersion}, found ${version}`);
+    throw new TraceFormatError(
+      msg('trace/wrong-version', 'expected trace format version {traceVersion}, found {version}', {
+        traceVersion,
+        version,
+      }),
+    );
   }
   let at = magic.length + 4;
   const sections = sectionNames.map((name) => {
@@ -186,21 +195,34 @@ function readSections(bytes: Uint8Array, verify: boolean): Uint8Array[] {
     if (verify && crc32c(0, body) !== sum) {
       const computed = crc32c(0, body).toString(16);
       throw new TraceFormatError(
-        `damaged in section "${name}": expected crc ${sum.toString(16)}, found ${computed}`,
+        msg('trace/wrong-checksum', 'damaged in section "{section}": expected crc {sum}, found {computed}', {
+          section: name,
+          sum: sum.toString(16),
+          computed,
+        }),
       );
     }
     at += 8 + length;
     return body;
   });
   if (at !== bytes.length)
-    throw new TraceFormatError(`expected the file to end at byte ${at}, found ${bytes.length} bytes`);
+    throw new TraceFormatError(
+      msg('trace/trailing-bytes', 'expected the file to end at byte {at}, found {bytes} bytes', {
+        at,
+        bytes: bytes.length,
+      }),
+    );
   return sections;
 }
 
 function readU32(bytes: Uint8Array, at: number, name: string): number {
   if (at + 4 > bytes.length) {
     throw new TraceFormatError(
-      `cut short in section "${name}": expected 4 bytes at ${at}, the file has ${bytes.length}`,
+      msg(
+        'trace/truncated',
+        'cut short in section "{section}": expected 4 bytes at {at}, the file has {bytes}',
+        { section: name, at, bytes: bytes.length },
+      ),
     );
   }
   const [a = 0, b = 0, c = 0, d = 0] = bytes.subarray(at, at + 4);
@@ -212,7 +234,7 @@ function readInfo(bytes: Uint8Array): RunInfo {
   try {
     value = parsedJson(toText(fromBytes(bytes)));
   } catch {
-    throw new TraceFormatError('expected the run info to be JSON');
+    throw new TraceFormatError(msg('trace/invalid-json', 'expected the run info to be JSON'));
   }
   return checkedInfo(value);
 }
@@ -246,11 +268,17 @@ function readColumns(sections: readonly Uint8Array[]): TraceColumns {
     timesNs[i] = nowNs;
     const distance = causes[i] as number;
     if (distance < 0 || distance > i)
-      throw new TraceFormatError(`expected the cause of event ${i} to be before it, found another`);
+      throw new TraceFormatError(
+        msg('trace/invalid-cause', 'expected the cause of event {event} to be before it, found another', {
+          event: i,
+        }),
+      );
     causes[i] = distance === 0 ? -1 : i - distance;
   }
   if (nowNs > Number.MAX_SAFE_INTEGER)
-    throw new TraceFormatError(`expected times below 2^53 ns, found ${nowNs}`);
+    throw new TraceFormatError(
+      msg('trace/time-overflow', 'expected times below 2^53 ns, found {found}', { found: nowNs }),
+    );
   const texts = readTexts(sections.at(-1) as Uint8Array);
   return { timesNs, kinds, lanes, causes, ...readArguments(sections, kinds, counts), ...texts };
 }
@@ -263,7 +291,11 @@ function checkSizes(sections: readonly Uint8Array[], length: number, counts: Uin
     const found = (sections[at] as Uint8Array).length;
     if (found < numbers)
       throw new TraceFormatError(
-        `expected ${numbers} numbers in section "${sectionNames[at]}", found ${found} bytes`,
+        msg('trace/wrong-count', 'expected {numbers} numbers in section "{section}", found {found} bytes', {
+          numbers,
+          section: sectionNames[at] ?? null,
+          found,
+        }),
       );
   });
 }
@@ -274,7 +306,13 @@ function countKinds(kinds: Uint8Array): Uint32Array {
     counts[kinds[i] as number] = (counts[kinds[i] as number] as number) + 1;
   if (counts.subarray(kindSchemas.length).some((count) => count > 0)) {
     const at = kinds.findIndex((kind) => kind >= kindSchemas.length);
-    throw new TraceFormatError(`event ${at} has kind ${kinds[at]}, this build knows ${kindSchemas.length}`);
+    throw new TraceFormatError(
+      msg('trace/unknown-kind', 'event {event} has kind {kind}, this build knows {known}', {
+        event: at,
+        kind: kinds[at] ?? null,
+        known: kindSchemas.length,
+      }),
+    );
   }
   return counts;
 }
@@ -365,13 +403,18 @@ function readSteps(
 
 /** `byte`: the last of a number; `scale`: what the next one would have counted. */
 function checkNumber(byte: number, scale: number): void {
-  if (scale > 2 ** 63) throw new TraceFormatError('a column holds a number above 2^63');
-  if (byte >= 0x80) throw new TraceFormatError('a column ends inside a number');
+  if (scale > 2 ** 63)
+    throw new TraceFormatError(msg('trace/number-overflow', 'a column holds a number above 2^63'));
+  if (byte >= 0x80)
+    throw new TraceFormatError(msg('trace/truncated-number', 'a column ends inside a number'));
 }
 
 function checkEnd(at: number, end: number): void {
-  if (at > end) throw new TraceFormatError('a column ends inside a number');
-  if (at < end) throw new TraceFormatError('a column holds more numbers than there are events');
+  if (at > end) throw new TraceFormatError(msg('trace/truncated-number', 'a column ends inside a number'));
+  if (at < end)
+    throw new TraceFormatError(
+      msg('trace/excess-numbers', 'a column holds more numbers than there are events'),
+    );
 }
 
 function readTexts(bytes: Uint8Array): Pick<TraceColumns, 'textEnds' | 'textBytes'> {
@@ -383,16 +426,18 @@ function readTexts(bytes: Uint8Array): Pick<TraceColumns, 'textEnds' | 'textByte
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) return value;
     }
-    throw new TraceFormatError('a column ends inside a number');
+    throw new TraceFormatError(msg('trace/truncated-number', 'a column ends inside a number'));
   };
   const count = number();
-  if (count > bytes.length) throw new TraceFormatError('a column ends inside a text');
+  if (count > bytes.length)
+    throw new TraceFormatError(msg('trace/truncated-string', 'a column ends inside a text'));
   const textEnds = new Uint32Array(count);
   const textBytes = new Uint8Array(bytes.length);
   let filled = 0;
   for (let id = 0; id < count; id++) {
     const length = number();
-    if (at + length > bytes.length) throw new TraceFormatError('a column ends inside a text');
+    if (at + length > bytes.length)
+      throw new TraceFormatError(msg('trace/truncated-string', 'a column ends inside a text'));
     textBytes.set(bytes.subarray(at, at + length), filled);
     at += length;
     filled += length;

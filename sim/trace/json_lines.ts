@@ -7,14 +7,10 @@ import { messageTypeNames } from '../../core/raft/message_names.ts';
 import type { RunFile } from './codec.ts';
 import { argumentNames, Kind, kindSchemas, textArguments } from './kinds.ts';
 import { parsedJson } from '../../sim/trace/outside.ts';
-import {
-  checkedInfo,
-  type RecordedEvents,
-  type RecordedRun,
-  type RunInfo,
-  TraceFormatError,
-} from './run_info.ts';
+import { type RecordedEvents, type RecordedRun, type RunInfo, TraceFormatError } from './run_info.ts';
 import { Trace } from './trace.ts';
+import { msg } from '../base/message.ts';
+import { checkedInfo } from './run_info_schema.ts';
 
 /** Arguments whose numbers stand for names. */
 const namedArguments: Readonly<Record<string, readonly string[]>> = {
@@ -148,9 +144,17 @@ export class JsonLinesReader {
   /** Checks the digest, so that a line that is missing or was changed does not go unnoticed. */
   finish(): RunFile {
     const { info, trace } = this;
-    if (info === null) throw new TraceFormatError('expected a head in the first line, found an empty file');
+    if (info === null)
+      throw new TraceFormatError(
+        msg('trace/empty', 'expected a head in the first line, found an empty file'),
+      );
     if (trace.digestText !== info.digest)
-      throw new TraceFormatError(`expected digest ${info.digest} over its events, found ${trace.digestText}`);
+      throw new TraceFormatError(
+        msg('trace/wrong-digest', 'expected digest {digest} over its events, found {found}', {
+          digest: info.digest,
+          found: trace.digestText,
+        }),
+      );
     return { info, trace };
   }
 
@@ -158,7 +162,14 @@ export class JsonLinesReader {
     const shown = JSON.stringify(found) ?? 'none';
     const cut = shown.length > 60 ? `${shown.slice(0, 60)}...` : shown;
     const what = this.info === null ? 'not a detcd trace: ' : '';
-    return new TraceFormatError(`${what}line ${this.line}: expected ${expected}, found ${cut}`);
+    return new TraceFormatError(
+      msg('trace/invalid-line', '{prefix}line {line}: expected {expected}, found {found}', {
+        prefix: what,
+        line: this.line,
+        expected,
+        found: cut,
+      }),
+    );
   }
 
   private parsed(text: string): Readonly<Record<string, unknown>> {

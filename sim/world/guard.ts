@@ -14,11 +14,6 @@ const forbidden: Functions = [
   ['globalThis', 'setImmediate'],
   ['globalThis', 'queueMicrotask'],
   ['globalThis', 'requestAnimationFrame'],
-];
-
-/** A progress line reads some of these during a run of etcd, whose code can't: they are forbidden where a stranger's program runs. */
-const forbiddenToPrograms: Functions = [
-  ...forbidden,
   ['globalThis', 'Date'],
   ['globalThis', 'fetch'],
   ['performance', 'now'],
@@ -38,19 +33,17 @@ function holderOf(name: string): Holder {
 }
 
 /** Runs `work` with the forbidden functions replaced by ones that throw, and puts them back whatever happens. */
-export function deterministic<Result>(work: () => Result, functions = forbidden): Result {
+export function deterministic<Result>(work: () => Result): Result {
   const replaced: (() => void)[] = [];
-  for (const [holderName, name] of functions) {
+  for (const [holderName, name] of forbidden) {
     const holder = holderOf(holderName);
     const original = holder[name];
     if (typeof original !== 'function') continue;
     const refuse = (): never => {
       const what = holderName === 'globalThis' ? name : `${holderName}.${name}`;
-      const instead =
-        functions === forbidden
-          ? "the script's sleep or its random stream"
-          : "the machine's after, nowMs, wallMs, random and send";
-      throw new DeterminismError(`${what} was called during a run: use ${instead}`);
+      throw new DeterminismError(
+        `${what} was called during a run: use the script's sleep and random, or the machine's after, nowMs, wallMs and random`,
+      );
     };
     // A date that is told its time asks no clock.
     const construct = (target: typeof original, args: unknown[]): object =>
@@ -63,8 +56,4 @@ export function deterministic<Result>(work: () => Result, functions = forbidden)
   } finally {
     for (const restore of replaced) restore();
   }
-}
-
-export function deterministicProgram<Result>(work: () => Result): Result {
-  return deterministic(work, forbiddenToPrograms);
 }

@@ -199,7 +199,7 @@ export class VirtualNetwork {
     return !includesTraffic(this.link(from, to).cutTraffic, sort);
   }
 
-  hold(from: number, to: number, message: unknown, sort = otherTraffic): void {
+  hold(from: number, to: number, message: HeldMessage, sort = otherTraffic): void {
     this.link(from, to).hold(sort, message);
   }
 
@@ -212,12 +212,12 @@ export class VirtualNetwork {
   }
 
   /** Takes held messages out in the order in which they were sent; the link goes on holding. */
-  takeHeld(from: number, to: number, choice: HeldChoice): unknown[] {
+  takeHeld(from: number, to: number, choice: HeldChoice): HeldMessage[] {
     return this.link(from, to).takeHeld(choice);
   }
 
   /** Removes cut and hold. Returns what was held, in the order it was sent. */
-  mend(from: number, to: number): unknown[] {
+  mend(from: number, to: number): HeldMessage[] {
     const link = this.link(from, to);
     link.cutTraffic = 0;
     link.heldTraffic = 0;
@@ -253,10 +253,17 @@ export class VirtualNetwork {
   }
 }
 
+/** A message that a link holds back. */
+export interface HeldMessage {
+  /** Sends it on, as if it were sent now. */
+  release(): void;
+  lose(): void;
+}
+
 /** Something that was sent and waits for its link. */
 interface Held {
   readonly sort: number;
-  readonly message: unknown;
+  readonly message: HeldMessage;
 }
 
 /** What of the held messages is meant. */
@@ -345,13 +352,13 @@ class Link {
     return this.corruption.below(bits);
   }
 
-  hold(sort: number, message: unknown): void {
+  hold(sort: number, message: HeldMessage): void {
     this.held.push({ sort, message });
   }
 
   /** Takes held messages out, in the order in which they were sent. */
-  takeHeld({ traffic, first }: HeldChoice): unknown[] {
-    const taken: unknown[] = [];
+  takeHeld({ traffic, first }: HeldChoice): HeldMessage[] {
+    const taken: HeldMessage[] = [];
     const left: Held[] = [];
     for (const each of this.held) {
       if (taken.length < first && includesTraffic(traffic, each.sort)) taken.push(each.message);

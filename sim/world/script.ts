@@ -132,14 +132,45 @@ export function script<Make extends (...args: never[]) => unknown>(
   } as Make;
 }
 
+/** How the calls that a user's script makes on an object are checked. */
+export interface CallRules {
+  /** The properties whose own methods are checked too. Their calls are named `property.method`. */
+  readonly nested?: readonly string[];
+  /** Returns what is wrong with the arguments of a call, or null. */
+  readonly checkArguments?: (call: string, args: readonly unknown[]) => string | null;
+}
+
+/** Returns a view of the object in which every method is wrapped with `script`. */
+export function watchCalls<Holder extends object>(
+  holder: Holder,
+  rules: CallRules = {},
+  prefix = '',
+): Holder {
+  return new Proxy(holder, {
+    get(target, key) {
+      const member: unknown = Reflect.get(target, key);
+      const call = prefix + String(key);
+      if (typeof member !== 'function' || key === 'constructor')
+        return rules.nested?.includes(call) === true
+          ? watchCalls(member as object, rules, `${call}.`)
+          : member;
+      return script((...args: unknown[]): unknown => {
+        const problem = rules.checkArguments?.(call, args) ?? null;
+        if (problem !== null) throw new ScriptError(`${call}(...): ${problem}`);
+        return member.apply(target, args);
+      }, String(key));
+    },
+  });
+}
+
 /**
- * A person's script, in which a forgotten `yield*` is told with its line: such a call does nothing, and the run would pass. `subject` is what the
- * script is given, a client or a story. `misuse` says what is wrong with the arguments of a call, such as `etcd.put`, or null. Throws ScriptError.
+ * Runs a user's script, and throws ScriptError if it forgets a `yield*`: such a call does nothing, so the run
+ * would pass. `subject` is the script's argument, a client or a nemesis.
  */
 export function* strictly<Subject extends object>(
   subject: Subject,
   start: (subject: Subject) => Script | undefined,
-  misuse: (call: string, args: readonly unknown[]) => string | null = () => null,
+  rules?: CallRules,
 ): Script {
   // Made at the call, for only then has their stack its line; each with the number of waits before it.
   const unbegun = new Map<ScriptError, number>();
@@ -164,21 +195,9 @@ export function* strictly<Subject extends object>(
       noteMade = before;
     }
   };
-  const watched = <Holder extends object>(holder: Holder, prefix = ''): Holder =>
-    new Proxy(holder, {
-      get(target, name) {
-        const member: unknown = Reflect.get(target, name);
-        if (typeof member !== 'function')
-          return name === 'etcd' && member !== undefined ? watched(member as object, 'etcd.') : member;
-        return (...args: unknown[]): unknown => {
-          const wrong = misuse(prefix + String(name), args);
-          if (wrong !== null) throw new ScriptError(`${prefix}${String(name)}(...): ${wrong}`);
-          const result: unknown = member.apply(target, args);
-          return isScript(result) ? note(String(name), result) : result;
-        };
-      },
-    });
-  const own = inTurn(() => start(watched(subject)));
+  const own = inTurn(() => start(watchCalls(subject, rules)));
+  if (own !== undefined && !isScript(own))
+    throw new ScriptError('a workload or a nemesis must be a function* that waits with yield*');
   for (let step = inTurn(() => own?.next()); step?.done === false; waits++) {
     if (isScript(step.value))
       throw last() ?? new ScriptError('a script is waited for by yield*, with the star');

@@ -22,7 +22,6 @@ function eventMicros(cluster: Cluster, virtualMs: number): number {
 
 function started(cluster: Cluster, pauseMeanMs: number): Cluster {
   const workload = registers({ ...benchRegisters, keys: 50, pauseMeanMs });
-  cluster.bootAll();
   for (const client of cluster.clients) client.start(workload(client.workloadClient));
   return cluster;
 }

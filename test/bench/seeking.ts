@@ -1,14 +1,13 @@
 import { nsPerMs } from '../../core/limits.ts';
-import { etcd } from '../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { Timeline } from '../../sim/search/timeline.ts';
 import { cpuSecondsOf, type Figure } from './measure.ts';
 
 const seeks = 50;
 
 /** Seeks all over a run, with time to refill between two. The slowest is one in which the collector goes through all worlds. */
-export function benchSeeking(scenario: Scenario): Figure[] {
-  const timeline = new Timeline(etcd, { scenario, seed: '1' }, { clock: () => performance.now() });
+export function benchSeeking(scenario: EtcdScenario): Figure[] {
+  const timeline = new Timeline({ scenario, seed: '1' }, { clock: () => performance.now() });
   while (timeline.refill());
   const megabytes = (process.memoryUsage().heapUsed + process.memoryUsage().arrayBuffers) / 1e6;
   const found = Array.from({ length: seeks }, (_, i) => {

@@ -2,24 +2,29 @@ import { gzipSync } from 'node:zlib';
 import { nsPerMs } from '../../core/limits.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { registers } from '../../scenarios/workloads/registers.ts';
-import { Cluster } from '../../sim/services/etcd/cluster.ts';
+import type { Cluster } from '../../sim/services/etcd/cluster.ts';
 import { explore } from '../../sim/services/etcd/raft_search.ts';
-import { runScenario } from '../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { encodeRunFile } from '../../sim/trace/codec.ts';
-import { defaultLinks } from '../../sim/world/network.ts';
 import { benchFlatness, benchRegisters } from './flatness.ts';
 import { cpuSecondsOf, type Figure, leastCpuSeconds } from './measure.ts';
 import { benchSeeking } from './seeking.ts';
+import type { Workload } from '../../sim/services/etcd/scenario.ts';
+import { openCluster } from '../etcd/open_cluster.ts';
 
 const members = 5;
 const repeats = 4;
 /** "Per core": divided by processor time, which other programs on the machine disturb least. */
 const perSecond = 'per CPU s';
 
-/** A cluster for the benchmark. A quarter of all seeds pass messages as bytes; these pass objects, unless they are to measure bytes. */
-export function benchCluster(count: number, clients: number, seed: string): Cluster {
-  return new Cluster({ seed, members: count, clients, links: defaultLinks, bugs: new Set() });
+/** A cluster without its liveness checks. A quarter of all seeds pass messages as bytes: this picks one that fits `wire`. */
+export function benchCluster(count: number, clients: number, seed: string, wire = false): Cluster {
+  for (let attempt = 0; ; attempt++) {
+    const { cluster } = openCluster({ seed: `${seed}/${attempt}`, members: count, clients });
+    cluster.duties = { nextNs: Infinity, look: () => undefined };
+    if (cluster.world.wireMode === wire) return cluster;
+  }
 }
 
 function idle(): Figure[] {
@@ -29,9 +34,7 @@ function idle(): Figure[] {
     { seed: 'idle', wire: true, bar: {} },
   ].map(({ seed, wire, bar }) => {
     const seconds = leastCpuSeconds(repeats, () => {
-      const world = benchCluster(members, 1, seed);
-      if (world.world.wireMode !== wire) throw new Error(`seed ${seed}: wire mode is not ${wire}`);
-      world.bootAll();
+      const world = benchCluster(members, 1, seed, wire);
       world.run(virtualSeconds * 1000 * nsPerMs);
     });
     const name = `idle five-member cluster${wire ? ', messages as bytes' : ''}`;
@@ -48,7 +51,6 @@ function loaded(): Figure[] {
   let committed = 0;
   const seconds = leastCpuSeconds(repeats, () => {
     const world = benchCluster(members, clients, 'loaded');
-    world.bootAll();
     for (const client of world.clients) client.start(workload(client.workloadClient));
     world.run(virtualSeconds * 1000 * nsPerMs);
     traceEvents = world.world.trace.length;
@@ -69,11 +71,11 @@ function loaded(): Figure[] {
 }
 
 /** Five clients that pause this long on average and wait 5 ms for an answer. */
-function withoutFaults(pauseMeanMs: number): Scenario {
+function withoutFaults(pauseMeanMs: number): EtcdScenario & { readonly workload: Workload } {
   return {
     name: 'bench',
-    sentence: 'Some operations a second, and no faults.',
-    members,
+    description: 'Some operations a second, and no faults.',
+    machines: { etcd: etcd({ members }) },
     clients: 5,
     durationMs: 60_000,
     workload: registers({ ...benchRegisters, pauseMeanMs }),
@@ -95,7 +97,6 @@ function calmRuns(): Figure[] {
   const virtualSeconds = calm.durationMs / 1000;
   const under = leastCpuSeconds(repeats, () => {
     const world = benchCluster(members, calm.clients, 'objects');
-    world.bootAll();
     for (const client of world.clients) client.start(calm.workload(client.workloadClient));
     world.run(virtualSeconds * 1000 * nsPerMs);
   });
@@ -122,7 +123,7 @@ function calmRuns(): Figure[] {
   ];
 }
 
-function wholeRuns(scenario: Scenario): {
+function wholeRuns(scenario: EtcdScenario): {
   readonly operationsPerSecond: number;
   readonly seedsPerSecond: number;
 } {

@@ -32,7 +32,7 @@ describePage('the dashboard of a swarm', (stage) => {
     const folder = project({
       'package.json': '{"name":"a","version":"1.0.0"}',
       'a.js': 'console.log("hello"); process.exit(3)',
-      'mine.mjs': `export default { machines: { app: { program: 'a.js' } } }`,
+      'mine.mjs': `import { node } from 'detcd'; export default { machines: { app: node('./a.js') } }`,
     });
     for (const line of ['submit mine.mjs --seeds 2', 'work --shrink 1s --name here', 'report --out site'])
       detcdIn(folder, 'fleet', ...line.split(' '));

@@ -1,7 +1,7 @@
 import type { Worker } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { catalogue } from '../../scenarios/catalogue.ts';
-import { runScenario } from '../../sim/services/etcd/run.ts';
+import { runScenario } from '../../sim/run/run.ts';
 import type { Opened } from './browser.ts';
 import { describePage, type PageStage } from './page_stage.ts';
 import { testSeed } from '../seed.ts';

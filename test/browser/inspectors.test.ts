@@ -1,13 +1,13 @@
 import { gzipSync } from 'node:zlib';
 import { beforeAll, expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { openRun, runScenario } from '../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { openRun, runScenario } from '../../sim/run/run.ts';
+import { clusterOf, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { encodeRunFile, type RunFile } from '../../sim/trace/codec.ts';
 import { describePage } from './page_stage.ts';
 
 const request = {
-  scenario: findScenario('lease-holders') as Scenario,
+  scenario: findScenario('lease-holders') as EtcdScenario,
   seed: '1',
   durationMs: 5000,
 } as const;
@@ -29,7 +29,7 @@ describePage('looking inside the members', (stage) => {
     await page.waitForSelector('.inside details');
     const run = openRun({ ...request, interventions: info.interventions });
     run.runUntil(trace.timesNs[event] as number);
-    for (const [i, process] of run.cluster.processes.entries()) {
+    for (const [i, process] of clusterOf(run).processes.entries()) {
       await page.locator('.inside .choices button').nth(i).click();
       const { state } = process.requireMember();
       if (state === null) throw new Error('a member that reads its disk');

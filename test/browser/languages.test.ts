@@ -28,7 +28,7 @@ describePage('the language of the page', (stage) => {
     await page.waitForSelector('.why .jump');
     expect(await languageOf(page)).toBe('zh-Hans');
     expect(await page.locator('.violation-text p').textContent()).toMatch(
-      /^线性一致性: get\(\w+\) .* 就已返回/,
+      /^history\/linearizability: get\(\w+\) .* 就已返回/,
     );
     for (const part of ['.violation', '.why', '.buttons', '.legend', '.below'])
       await expectChinese(page, part);

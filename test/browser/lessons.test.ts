@@ -1,7 +1,7 @@
 import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { runScenario } from '../../sim/services/etcd/run.ts';
+import { runScenario } from '../../sim/run/run.ts';
 import { accessProblems } from './access.ts';
 import { describePage } from './page_stage.ts';
 

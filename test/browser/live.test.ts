@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { runScenario } from '../../sim/services/etcd/run.ts';
+import { runScenario } from '../../sim/run/run.ts';
 import { describePage } from './page_stage.ts';
 
 describePage('live runs in the page', (stage) => {

@@ -1,7 +1,7 @@
 import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { join } from 'node:path';
-import { detcdHere } from '../cli/run_here.ts';
+import { detcdHere, detcdIn } from '../cli/run_here.ts';
 import { accessProblems } from './access.ts';
 import { describePage } from './page_stage.ts';
 
@@ -70,7 +70,7 @@ describePage('an empty cluster', (stage) => {
     const replayed = detcdHere('replay', await save(page, 'Save the trace'), '--json');
     expect(JSON.parse(replayed.out)).toMatchObject({ same: true, found: digest });
     const scenario = await save(page, 'Save what was done as a scenario');
-    const run = detcdHere('run', scenario, '--seed', '1', '--json');
+    const run = detcdIn(stage.files.folder, 'run', scenario, '--seed', '1', '--json');
     expect([run.code, run.err]).toEqual([0, '']);
     expect(errors).toEqual([]);
     await page.close();

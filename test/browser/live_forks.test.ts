@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { runScenario } from '../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { detcdHere } from '../cli/run_here.ts';
 import { withStoredFaults } from '../fault_schedules.ts';
 import { runWords, specOf } from '../viz/page_model.ts';
@@ -87,7 +87,7 @@ describePage('live runs and forks', (stage) => {
       found: forked,
     });
     const scenario = readFileSync(await save(page, 'Save what was done as a scenario'), 'utf8');
-    expect(scenario).toMatch(/story\.cutOneWay\(\[1\], \[2, 3\]\);/);
+    expect(scenario).toMatch(/nemesis\.cutOneWay\(\[1\], \[2, 3\]\);/);
     expect(readFileSync(await save(page, 'Save this very run'), 'utf8')).toContain(`digest ${forked}`);
 
     // Both have the same past, and are compared with one click.
@@ -177,13 +177,13 @@ describePage('live runs and forks', (stage) => {
     await page.getByRole('button', { name: 'Run to the end' }).click();
     await page.waitForFunction(`document.querySelector('.facts code')?.textContent !== '${whole}'`);
     await page.keyboard.press('r');
-    expect(await page.locator('.fork-name').nth(1).textContent()).toMatch(/^crash n3/);
+    expect(await page.locator('.fork-name').nth(1).textContent()).toMatch(/^kill n3/);
     expect(errors).toEqual([]);
     await page.close();
   });
 
   it('look for the nearest passing run when one compares a violated one', async () => {
-    const scenario = findScenario('minority-partition') as Scenario;
+    const scenario = findScenario('minority-partition') as EtcdScenario;
     const { info } = runScenario(
       withStoredFaults({ scenario, seed: '5', clients: 2, durationMs: 4500, bugs: ['local-reads'] }),
     );

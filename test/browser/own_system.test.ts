@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { expect, it, onTestFinished } from 'vitest';
-import { runScenario } from '../../scenarios/any_run.ts';
+import { runScenario } from '../../sim/run/run.ts';
 import { allStories } from '../../scenarios/catalogue.ts';
 import { exampleStore } from '../runtimes/callback/example.ts';
 import { describePage } from './page_stage.ts';

@@ -1,6 +1,6 @@
 import { cpus, loadavg } from 'node:os';
 import { gzipSync } from 'node:zlib';
-import { runScenario } from '../../scenarios/any_run.ts';
+import { runScenario } from '../../sim/run/run.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { encodeRunFile } from '../../sim/trace/codec.ts';
 import { jsonLines } from '../../sim/trace/json_lines.ts';

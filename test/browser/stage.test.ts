@@ -70,7 +70,7 @@ describePage('the stage', (stage) => {
       `${stage.home}#live=on&scenario=empty-cluster&seed=1&members=3&stage`,
     );
     await page.locator(leader).click();
-    await page.getByRole('menuitem', { name: /^crash/ }).click();
+    await page.getByRole('menuitem', { name: /^kill/ }).click();
     await page.waitForSelector('.ring-machines [aria-label*="down"]');
     for (const words of ['vote?', 'vote yes', 'leader'])
       await page.waitForFunction(`document.querySelector('.ring-words').textContent.includes('${words}')`);

@@ -1,9 +1,10 @@
-import type { SessionLine } from '../../cli/swarm_results.ts';
+import type { SessionLine } from '../../sim/search/swarm_results.ts';
 import type { SwarmResult } from '../../sim/search/swarm.ts';
+import { verbatim } from '../../sim/base/message.ts';
 
 const session: SessionLine = {
   kind: 'detcd swarm',
-  version: 1,
+  version: 2,
   build: 'test',
   bugs: [],
   sources: {},
@@ -43,10 +44,12 @@ const failed: SwarmResult = {
   passed: false,
   failures: [
     {
-      check: 'linearizability',
+      id: 'history/linearizability',
       signature: 'stale read',
-      sentence: 'get(x) = 2 began after put(x, 4) had returned',
-      lines: ['put(x, 4) returned at 286 ms', 'get(x) = 2 began at 300 ms'],
+      ...verbatim('get(x) = 2 began after put(x, 4) had returned'),
+      details: ['put(x, 4) returned at 286 ms', 'get(x) = 2 began at 300 ms'].map(verbatim),
+      operations: [],
+      evidence: [],
       atNs: 3e8,
     },
   ],

@@ -28,7 +28,7 @@ describePage('the timeline page', (stage) => {
     await page.waitForSelector('.run');
     await drawn(page);
     expect(await page.locator('.run-name h1').textContent()).toBe('synthetic-storm');
-    expect(await page.locator('.verdict').textContent()).toContain('violated: linearizability');
+    expect(await page.locator('.verdict').textContent()).toContain('violated: history/linearizability');
     expect(await laneColors(page)).toBeGreaterThan(20);
     expect(errors).toEqual([]);
     await page.close();
@@ -37,7 +37,7 @@ describePage('the timeline page', (stage) => {
   it('keeps the name of the run readable beside a violation with a long name', async () => {
     const { page } = await openSmall();
     await page.evaluate(`document.querySelector('.verdict span:last-child').textContent =
-      "violated: committed entries are on a quorum's disks + 1"`);
+      "violated: raft/commit-quorum + 1"`);
     for (const width of [1600, 1440, 1300]) {
       await page.setViewportSize({ width, height: 800 });
       const [title, verdict] = await Promise.all(

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
@@ -7,7 +7,6 @@ import { smallPng } from './small_png.ts';
 import { describePage } from './page_stage.ts';
 
 const docs = fileURLToPath(new URL('../../docs/', import.meta.url));
-const pictureBytesMax = 150_000;
 
 /** A picture of docs/: DETCD_UPDATE=1 makes it anew. */
 async function picture(page: Page, name: string): Promise<void> {
@@ -15,7 +14,6 @@ async function picture(page: Page, name: string): Promise<void> {
   const path = `${docs}${name}.png`;
   if (process.env['DETCD_UPDATE'] === '1') writeFileSync(path, smallPng(await page.screenshot()));
   expect(existsSync(path), `${path}: DETCD_UPDATE=1 makes it`).toBe(true);
-  expect(statSync(path).size, path).toBeLessThan(pictureBytesMax);
 }
 
 describePage('docs/TOUR.md', (stage) => {
@@ -39,8 +37,11 @@ describePage('docs/TOUR.md', (stage) => {
     told(door);
     await page.getByRole('link', { name: door }).click();
     await page.waitForSelector('.verdict.violated');
-    expect(await page.locator('.verdict').innerText()).toMatch(/violated: linearizability/);
-    const sentence = (await page.locator('.violation-text p').innerText()).replace(/^linearizability: /, '');
+    expect(await page.locator('.verdict').innerText()).toMatch(/violated: history\/linearizability/);
+    const sentence = (await page.locator('.violation-text p').innerText()).replace(
+      /^history\/linearizability: /,
+      '',
+    );
     const [, read = '', write = ''] =
       /^(get\(key\d\) = "[^"]+") by c\d+ began at .* after (put\(key\d, "[^"]+"\)) by/.exec(sentence) ?? [];
     told(read, write);

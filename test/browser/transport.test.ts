@@ -59,7 +59,9 @@ describePage('playing a run', (stage) => {
     const play = page.getByRole('button', { name: 'Play (Space)' });
     await play.click();
     await play.waitFor();
-    expect(await page.locator('.live').textContent()).toMatch(/^Stopped, for linearizability broke: /);
+    expect(await page.locator('.live').textContent()).toMatch(
+      /^Stopped, for history\/linearizability broke: /,
+    );
     expect(await page.locator('.inspector .illegal').count()).toBe(1);
     await play.click();
     await play.waitFor();

@@ -2,7 +2,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { env } from 'node:process';
 import { expect, it } from 'vitest';
-import { bugsDocument } from '../../cli/bug_gallery.ts';
+import { bugsDocument } from '../../sim/api/bug_gallery.ts';
 import { root } from '../tidy/sources.ts';
 
 it('docs/BUGS.md is what the registry, the scripts and the last hunt say (DETCD_UPDATE=1 writes it)', () => {

@@ -4,7 +4,7 @@ import { isCaught } from '../../scenarios/bugs/hunt.ts';
 import { hunted } from '../../scenarios/bugs/hunted.ts';
 import { plantedBugs } from '../../scenarios/bugs/registry.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { runScenario } from '../../sim/services/etcd/run.ts';
+import { runScenario } from '../../sim/run/run.ts';
 import { withStoredFaults } from '../fault_schedules.ts';
 
 const found = hunted.findings.flatMap((finding) =>
@@ -30,7 +30,7 @@ describe('what the last hunt found', () => {
     if (bug === undefined) throw new Error(`there is no bug ${run.bug}: hunt again`);
     const request = withStoredFaults({ scenario, seed: run.seed, bugs: [run.bug] });
     const { verdict } = runScenario(request).info;
-    const broken = verdict.checks.filter(({ status }) => status === 'violated').map(({ name }) => name);
+    const broken = verdict.checks.filter(({ status }) => status === 'violated').map(({ id }) => id);
     expect(isCaught(bug, broken)).toBe(true);
     expect(runScenario({ ...request, bugs: [] }).info.verdict.violations).toEqual([]);
   });

@@ -43,8 +43,8 @@ describe('a hunt', () => {
   });
 
   it('counts only what the named check finds', () => {
-    expect(isCaught({ check: 'watch: ordered' }, ['members agree in the end'])).toBe(false);
-    expect(isCaught({ check: 'watch: ordered' }, ['linearizability', 'watch: ordered'])).toBe(true);
+    expect(isCaught({ check: 'watch/ordered' }, ['etcd/convergence'])).toBe(false);
+    expect(isCaught({ check: 'watch/ordered' }, ['history/linearizability', 'watch/ordered'])).toBe(true);
   });
 
   it('has a median over those found', () => {
@@ -71,7 +71,7 @@ describe('detcd bugs', () => {
 
   it.each([
     [['bugs', 'catch'], 'detcd bugs: expected run, hunt or nothing, got "catch".'],
-    [['bugs', 'run'], "detcd bugs run: expected a bug's name or code, got nothing."],
+    [['bugs', 'run'], "missing required argument 'ID'"],
     [['bugs', 'run', 'X1'], 'there is no planted bug "X1". `detcd bugs` shows all of them.'],
     [['bugs', 'run', 'back-in'], 'there is no planted bug "back-in". Did you mean watch-back-in-time?'],
     [['bugs', 'run', 'watch-starts-late'], 'watch-starts-late has no script'],

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { bytes } from '../../core/client/keys.ts';
 import { leaseBugs } from '../../scenarios/bugs/lease.ts';
-import { runScenario } from '../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { itShows } from './script_runs.ts';
 
 describe('the scripts of planted bugs: lease', () => {
@@ -12,13 +12,14 @@ describe('the scripts of planted bugs: lease', () => {
 /** A lone member restarts when a lease of 20 s has lasted for about 4 s; how many seconds are left then? */
 function secondsLeft(persistLeaseCheckpoints: boolean): number {
   let left = -1;
-  const scenario: Scenario = {
+  const scenario: EtcdScenario = {
     name: 'restart',
-    sentence: 'A member restarts while a lease runs.',
-    members: 1,
+    description: 'A member restarts while a lease runs.',
+    machines: {
+      etcd: etcd({ members: 1, leaseCheckpoints: true, leaseCheckpointMs: 1000, persistLeaseCheckpoints }),
+    },
     clients: 1,
     durationMs: 11_000,
-    member: { leaseCheckpoints: true, leaseCheckpointMs: 1000, persistLeaseCheckpoints },
     *workload({ etcd }) {
       yield* etcd.sleep(3000);
       const granted = yield* etcd.leaseGrant(20);

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { PlantedBug } from '../../scenarios/bugs/planted_bug.ts';
-import { runScenario } from '../../sim/services/etcd/run.ts';
+import { runScenario } from '../../sim/run/run.ts';
 
 /** A shrunk run has at most so many; a script has no more to begin with. */
 const interventionsMax = 10;
@@ -13,7 +13,7 @@ export function itShows(bugs: readonly PlantedBug[]): void {
 
     it(`${bug} breaks "${check}"`, () => {
       const { info } = runScenario({ scenario, seed, bugs: [bug] });
-      expect(info.verdict.violations[0]?.check).toBe(check);
+      expect(info.verdict.violations[0]?.id).toBe(check);
       const faults = info.interventions.filter(({ kind }) => kind !== 'note' && kind !== 'goal');
       expect(faults.length).toBeLessThanOrEqual(interventionsMax);
     });

@@ -36,7 +36,7 @@ it('the example in the documents does what it says', () => {
     { client: 'b', input: 'read', output: 0, start: 6, end: 7 },
   ]);
   const { verdict, violations } = judgeHistory(history, counter, { stepsMax: 1_000_000 });
-  console.log(verdict, violations[0]?.sentence); // violation: the read has no place in any order
+  console.log(verdict, violations[0]?.message); // violation: the read has no place in any order
   expect(log.mock.calls).toEqual([
     ['violation', expect.stringMatching(/^"read" = 0 by b.* has no place in any order/)],
   ]);
@@ -122,7 +122,7 @@ describe.each(Object.entries(streams))('%s', (_name, streamOf) => {
       .join('');
     const options = { model: 'registers' };
     const whole = judge(text, options);
-    expect(whole.violations[0]?.sentence).toContain('é');
+    expect(whole.violations[0]?.message).toContain('é');
     const bytes = Array.from(Buffer.from(text), (byte) => Uint8Array.of(byte));
     expect(await judgeStream(streamOf(bytes), options)).toEqual(whole);
     expect(await judgeStream(streamOf(text.split('')), options)).toEqual(whole);
@@ -146,6 +146,9 @@ describe.each(Object.entries(streams))('%s', (_name, streamOf) => {
 });
 
 it('imports checkers alone, so that browsers can load it', () => {
-  const imports = sources(/^scenarios\/cli\/checkers\.ts$/).flatMap(importsOf);
-  expect(new Set(imports.map((path) => path.split('/', 2).join('/')))).toEqual(new Set(['sim/checkers']));
+  const imports = sources(/^sim\/api\/(?:checkers|history_file)\.ts$/).flatMap(importsOf);
+  const allowed =
+    /^sim\/(?:(?:services\/etcd\/)?checkers\/|api\/history_file\.ts$|base\/message\.ts$|trace\/violation\.ts$)/;
+  expect(imports).not.toEqual([]);
+  expect(imports.filter((path) => !allowed.test(path))).toEqual([]);
 });

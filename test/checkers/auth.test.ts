@@ -6,7 +6,11 @@ import { fromText } from '../../core/base/bytes.ts';
 import { applyAuthRequest, checkAuth as refusalOf } from '../../core/server/apply_auth.ts';
 import { authKinds } from '../../scenarios/workloads/any_calls.ts';
 import { authModel, checkAuth } from '../../sim/services/etcd/checkers/auth.ts';
-import type { AuthInput, AuthOperation, AuthOutput } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
+import type {
+  AuthInput,
+  AuthOperation,
+  AuthOutput,
+} from '../../sim/services/etcd/checkers/history/etcd_history.ts';
 import { judgeByModel } from '../../sim/checkers/linearizability/wing_gong_lowe.ts';
 import { anyClientRequest } from '../../sim/services/etcd/any_request.ts';
 import { RandomStream } from '../../sim/world/random.ts';

@@ -4,7 +4,7 @@ import { Invariants } from '../../sim/services/etcd/invariants.ts';
 function found(act: (checks: Invariants) => void): string[] {
   const checks = new Invariants(5, (member) => `n${member}`);
   act(checks);
-  return checks.violations.map(({ invariant, sentence }) => `${invariant}: ${sentence}`);
+  return checks.violations.map(({ invariant, description }) => `${invariant}: ${description.message}`);
 }
 
 const three = { voters: [1, 2, 3], outgoing: [] };

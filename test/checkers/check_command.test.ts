@@ -100,7 +100,7 @@ describe('detcd check FILE...', () => {
     });
     expect(told('back.edn', 'causal')).toMatchObject({
       code: 2,
-      err: expect.stringContaining('Known: none, wfr,'),
+      err: expect.stringContaining('Allowed choices are none, wfr,'),
     });
     expect(told('good.jsonl', 'wfr')).toMatchObject({
       code: 2,
@@ -179,7 +179,10 @@ describe('detcd check FILE...', () => {
     [['part.json'], "found a part of a report of etcd's robustness suite (check its folder"],
     [['good.jsonl', '--seed', '3'], '--seed only goes with --determinism'],
     [['jepsen.log', '--model', 'store'], "--model store: Jepsen's log can only be judged as registers"],
-    [['good.jsonl', '--model', 'pile'], '--model: there is no model "pile". Known: store, sessions, '],
+    [
+      ['good.jsonl', '--model', 'pile'],
+      "'--model <NAME>' argument 'pile' is invalid. Allowed choices are store, sessions, ",
+    ],
     [['good.jsonl', '--model', 'registers'], 'operations on more than one key'],
   ])('answers %j with a sentence and exit code 2', ([name, ...flags], message) => {
     const { code, err, out } = detcdHere('check', file(name as string), ...flags);

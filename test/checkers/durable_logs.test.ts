@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Invariants } from '../../sim/services/etcd/invariants.ts';
-import type { DurableLogs } from '../../sim/services/etcd/quorums.ts';
+import type { DurableLogs } from '../../sim/services/etcd/quorum_invariants.ts';
 
 const three = { voters: [1, 2, 3], outgoing: [] };
 const log = 'member/wal/0.wal';
@@ -10,7 +10,7 @@ function invariants(): Invariants {
 }
 
 function found({ violations }: Invariants): string[] {
-  return violations.map(({ invariant, sentence }) => `${invariant}: ${sentence}`);
+  return violations.map(({ invariant, description }) => `${invariant}: ${description.message}`);
 }
 
 /** The entries up to `last` come into the log, and their bytes to the disk's cache. */

@@ -28,7 +28,7 @@ it.each([
 it('a violation is told in the words of its history', () => {
   const text = readFileSync(new URL('given/two_hold_one_lock.edn', import.meta.url), 'utf8');
   const { violations } = judgeRecorded(parseRecorded(text), { stepsMax: 1000 });
-  expect(violations[0]?.sentence).toBe(
+  expect(violations[0]?.message).toBe(
     ':acquire by process 1, from line 3 to line 4, has no place in any order of the operations',
   );
 });

@@ -1,10 +1,14 @@
 import { expect, it } from 'vitest';
 import type { Compare, RequestOp, TxnResponse } from '../../core/api/kv.ts';
 import type { ByteString } from '../../core/base/bytes.ts';
-import type { EtcdOperation, EtcdRequest, EtcdResponse } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
-import { toKvOperation } from '../../sim/checkers/history/registers.ts';
+import type {
+  EtcdOperation,
+  EtcdRequest,
+  EtcdResponse,
+} from '../../sim/services/etcd/checkers/history/etcd_history.ts';
 import { checkLeases } from '../../sim/services/etcd/checkers/leases.ts';
 import { checkStore } from '../../sim/services/etcd/checkers/store/check.ts';
+import { toKvOperation } from '../../sim/services/etcd/checkers/history/register_conversion.ts';
 
 /** What hostile requests brought up: checkers must know as well as members what etcd makes of the odd ones. */
 

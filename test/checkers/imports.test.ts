@@ -1,18 +1,25 @@
 import { describe, expect, it } from 'vitest';
 import { importsOf, sources } from '../tidy/sources.ts';
 
-/** Numbers, small helpers, what readers of files keep to, and the requests and answers of etcd's API; nothing of how a member works. */
-const allowed = /^(?:sim\/checkers\/|core\/base\/|core\/api\/|core\/limits\.ts$|sim\/trace\/outside\.ts$)/;
+/** Small helpers, limits, messages and violations. */
+const generic =
+  /^(?:sim\/checkers\/|core\/base\/|core\/limits\.ts$|sim\/base\/message\.ts$|sim\/trace\/(?:outside|violation)\.ts$)/;
 
-describe('checkers', () => {
-  it('know nothing of the implementation: they see histories and what they are told', () => {
-    const own = sources(/^sim\/checkers\/.*\.ts$/);
+/** The requests and responses of etcd's API, but nothing of how a member works. */
+const etcdApi = /^(?:sim\/services\/etcd\/checkers\/|core\/api\/)/;
+
+describe('imports of checkers', () => {
+  it.each([
+    ['generic checkers know nothing of etcd', /^sim\/checkers\/.*\.ts$/, [generic]],
+    ["etcd's checkers know only its API", /^sim\/services\/etcd\/checkers\/.*\.ts$/, [generic, etcdApi]],
+  ])('%s', (_title, paths, allowed) => {
+    const own = sources(paths);
     const foreign = own.flatMap((source) =>
       importsOf(source)
-        .filter((target) => !allowed.test(target))
+        .filter((target) => !allowed.some((pattern) => pattern.test(target)))
         .map((target) => `${source.path}: ${target}`),
     );
     expect(foreign).toEqual([]);
-    expect(own.length).toBeGreaterThan(50);
+    expect(own.length).toBeGreaterThan(20);
   });
 });

@@ -1,10 +1,16 @@
 import * as fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { WatchResponse } from '../../core/api/watch.ts';
 import { fromText } from '../../core/base/bytes.ts';
 import { inflightMessagesMax, nsPerSecond } from '../../core/limits.ts';
-import { type InvariantName, Invariants } from '../../sim/services/etcd/invariants.ts';
+import { invariantGuarantees, type InvariantName, Invariants } from '../../sim/services/etcd/invariants.ts';
 import { drawFrom } from './linearizability/histories.ts';
+import { verbatim } from '../../sim/base/message.ts';
+import { Member } from '../../core/server/member.ts';
+import { Backend } from '../../core/storage/backend/backend.ts';
+import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
+import type { Cluster } from '../../sim/services/etcd/cluster.ts';
+import { openCluster } from '../etcd/open_cluster.ts';
 
 /** What is seen of a cluster of three, one thing after the other. */
 type Seen =
@@ -146,16 +152,21 @@ function conduct(
   told.onApply(member, 7, !(wrong === 'logFirst' && term % 2 === 0));
   told.onRepaired(member, 9, wrong === 'logFirst' && term % 2 === 1 ? 8 : 9);
   told.onCompacted(member, term, wrong === 'compactionRemoves' ? 1 : 0);
-  told.onRelied(member, 'votes', wrong !== 'syncedStart');
+  told.onRelied(member, verbatim('votes'), wrong !== 'syncedStart');
   const owed = { snapshotIndex: 5, lastIndex: 7, consistentIndex: 6 };
   const less = [{ snapshotIndex: 4 }, { lastIndex: 6 }, { consistentIndex: 5 }][term - 1];
   const lost = less === undefined ? 'no log' : { ...owed, ...less };
-  told.onRehearsed(member, 'has stopped', owed, wrong === 'bootableDisk' ? lost : { ...owed, lastIndex: 8 });
+  told.onRehearsed(
+    member,
+    verbatim('has stopped'),
+    owed,
+    wrong === 'bootableDisk' ? lost : { ...owed, lastIndex: 8 },
+  );
   told.onChange(member, 9, 7, wrong === 'singleChanges' ? 6 : 7);
   told.onHanded(4, 1, wrong === 'handedOn' ? { kind: 'progress', revision: 7 } : null, null);
   told.onResumed(4, 1, wrong === 'resumedWatches' ? 6 : 7, 7);
   answers.onRefusal(member, 'put', 'corrupt cluster', wrong !== 'neededRefusals');
-  answers.onCall(4, 1, wrong === 'attempts' ? 'it is given up' : null);
+  answers.onCall(4, 1, wrong === 'attempts' ? () => verbatim('it is given up') : null);
   answers.onTold(member, 'leases', wrong === 'ownState' ? '7' : '7, 9', '7, 9');
   audit.onInstalled(member, wrong === 'audited' && term === 3 ? 1 : 0);
   const held = wrong === 'audited' && term !== 3 ? [] : ['lease 7'];
@@ -237,7 +248,7 @@ function one<Kind extends Seen['kind']>(
 
 const other = (member: number): number => (member % 3) + 1;
 
-/** A guarantee without a mutant does not compile. What is to happen in time takes a whole cluster: test/etcd/conduct.test.ts. */
+/** A guarantee without a mutant does not compile. What is to happen in time takes a whole cluster: see below. */
 const mutants: Readonly<
   Record<
     Exclude<InvariantName, 'duties' | 'housekeeping'>,
@@ -316,4 +327,45 @@ describe('what is seen of a cluster', () => {
       );
     },
   );
+});
+
+describe('properties that need a running cluster', () => {
+  afterEach(() => void vi.restoreAllMocks());
+
+  /** Corrupts the members' logs without the fault atlas knowing, so that they cannot restart. */
+  function destroy(cluster: Cluster, victims: readonly number[]): void {
+    for (const member of victims) {
+      const disk = cluster.disk(member);
+      for (const { path } of disk.durableFiles()) if (path.endsWith('.wal')) disk.flipBit(path, 8 * 300);
+      cluster.injector.apply({ kind: 'crash', member, mode: 'drop' });
+    }
+  }
+
+  const defects: Readonly<Record<string, (cluster: Cluster) => unknown>> = {
+    'etcd/liveness': () => vi.spyOn(Member.prototype, 'onRequest').mockReturnValue(undefined),
+    'etcd/maintenance-runs': () => vi.spyOn(Backend.prototype, 'onInterval').mockReturnValue(undefined),
+    'etcd/progress': (cluster) => destroy(cluster, [1, 2]),
+    'etcd/convergence': (cluster) => destroy(cluster, [1]),
+  };
+
+  function report(defect?: (cluster: Cluster) => unknown) {
+    const workload = registers({ ...mixedRegisters, anyCallsPer100: 0, pauseMeanMs: 200 });
+    const { cluster, run } = openCluster({ seed: '1', clients: 1, workload });
+    cluster.run(3 * nsPerSecond);
+    defect?.(cluster);
+    cluster.run(10 * nsPerSecond);
+    run.finish();
+    return run.services[0]?.instance.report?.();
+  }
+
+  it.each(Object.entries(defects))('report a violation of %s', (id, defect) => {
+    expect(report(defect)?.violations.map((violation) => violation.id)).toContain(id);
+  });
+
+  it('are the only properties of the service without a mutant, and hold without a defect', () => {
+    const mutated = (Object.keys(mutants) as InvariantName[]).map((name) => invariantGuarantees[name].id);
+    const { checks = [], violations } = report() ?? {};
+    expect(checks.map(({ id }) => id).toSorted()).toEqual([...mutated, ...Object.keys(defects)].toSorted());
+    expect(violations).toEqual([]);
+  });
 });

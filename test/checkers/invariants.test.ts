@@ -8,7 +8,7 @@ function invariants(): Invariants {
 }
 
 function found(of: Invariants): string[] {
-  return of.violations.map(({ invariant, sentence }) => `${invariant}: ${sentence}`);
+  return of.violations.map(({ invariant, description }) => `${invariant}: ${description.message}`);
 }
 
 describe('one leader per term', () => {

@@ -89,11 +89,13 @@ describe('detcd check FOLDER', () => {
     expect([code, err]).toEqual([0, '']);
     const [judged] = (
       JSON.parse(out) as {
-        files: { operations: number; form: string; checks: { name: string; detail: string }[] }[];
+        files: { operations: number; form: string; checks: { id: string; detail: { message: string } }[] }[];
       }
     ).files;
     expect(judged).toMatchObject({ operations: 3, form: "etcd's robustness report" });
-    expect(judged?.checks.find(({ name }) => name === 'watch: reliable')?.detail).toBe('1 event of 1 watch');
+    expect(judged?.checks.find(({ id }) => id === 'watch/reliable')?.detail.message).toBe(
+      '1 event of 1 watch',
+    );
   });
 
   it('reads reports of etcd 3.7, over many lines, with fields of its own', () => {

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { BugId } from '../../core/bugs.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { runScenario } from '../../sim/services/etcd/run.ts';
+import { runScenario } from '../../sim/run/run.ts';
 
 const durationMs = 1500;
 
@@ -10,7 +10,7 @@ function run(scenarioName: string, bugs: readonly BugId[]) {
   const scenario = findScenario(scenarioName);
   if (scenario === undefined) throw new Error(`there is no scenario ${scenarioName}`);
   const { info } = runScenario({ scenario, seed: '1', bugs, members: 3, clients: 2, durationMs });
-  const status = (name: string) => info.verdict.checks.find((check) => check.name === name);
+  const status = (name: string) => info.verdict.checks.find((check) => check.id === name);
   return { ...info, status };
 }
 
@@ -19,7 +19,7 @@ describe('what members do behind the scenes', () => {
     "%s is seen with the first write that is on no quorum's disks, and the run goes on",
     (bug) => {
       const { status, verdict, summary } = run('calm-days', [bug]);
-      expect(status("committed entries are on a quorum's disks")?.status).toBe('violated');
+      expect(status('raft/commit-quorum')?.status).toBe('violated');
       expect(verdict.violations[0]?.atNs).toBeLessThan(durationMs * nsPerMs);
       expect(summary.virtualNs).toBeGreaterThanOrEqual(durationMs * nsPerMs);
     },
@@ -29,14 +29,14 @@ describe('what members do behind the scenes', () => {
     const { status, verdict } = run('calm-days', []);
     expect(verdict.violations).toEqual([]);
     for (const name of [
-      "committed entries are on a quorum's disks",
-      'elected by a quorum of the voters',
-      'one membership',
-      'consistent index',
-      'queues stay bounded',
+      'raft/commit-quorum',
+      'raft/election-quorum',
+      'raft/membership-agreement',
+      'etcd/consistent-index',
+      'etcd/bounded-queues',
     ]) {
       expect(status(name)).toMatchObject({ status: 'passed' });
-      expect(status(name)?.detail).toMatch(/^checked (?:once|[1-9])/);
+      expect(status(name)?.detail?.message).toMatch(/^checked (?:once|[1-9])/);
     }
   });
 });

@@ -11,7 +11,7 @@ beforeEach(() => {
 });
 
 function told(): string[] {
-  return checks.violations.map(({ sentence }) => sentence);
+  return checks.violations.map(({ description }) => description.message);
 }
 
 describe('who stops by itself', () => {

@@ -20,7 +20,7 @@ const calm: UpkeepGauges = {
 function found(act: (checks: Invariants) => void): string[] {
   const checks = new Invariants(3, (member) => `n${member}`);
   act(checks);
-  return checks.violations.map(({ invariant, sentence }) => `${invariant}: ${sentence}`);
+  return checks.violations.map(({ invariant, description }) => `${invariant}: ${description.message}`);
 }
 
 describe('queues stay bounded', () => {

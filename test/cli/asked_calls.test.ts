@@ -44,9 +44,11 @@ describe('detcd fork with calls', () => {
     const refused = (request: string): string =>
       detcdHere('fork', trace, '--at', '2s', '--intervene', request).err;
     expect(refused(put.replace('"client":1', '"client":9'))).toContain(
-      'call: expected client to be the number of a client (the run has clients 1 to 2), got 9',
+      '(call): `client` names 9, which is not a client of this run',
     );
-    expect(refused(put.replace('"a"', '""'))).toContain('a put whose key is a text of 1 to 1024 characters');
-    expect(refused(put.replace('"1"}', '1}'))).toContain('a put whose value is a text');
+    expect(refused(put.replace('"a"', '""'))).toContain(
+      '`request.key` to be a string of 1 to 1024 characters',
+    );
+    expect(refused(put.replace('"1"}', '1}'))).toContain('`request.value` to be a string');
   });
 });

@@ -4,14 +4,17 @@ import type { Token } from '../../core/ports.ts';
 import { Tokens } from '../../core/server/ports.ts';
 import { CleanStop } from '../../core/server/running.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { examine } from '../../cli/import_directory.ts';
-import { type OpenRun, openRun } from '../../sim/services/etcd/run.ts';
+import { examine } from '../../cli/data_directory/import_directory.ts';
+import { openRun, type Run } from '../../sim/run/run.ts';
 import { type DiskImage, imageAfterCrash, loadImage } from '../../sim/world/disk/image.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { contentsOfStore, storeOf } from '../storage/directories.ts';
 import { DiskBench } from '../world/disk/host.ts';
+import { terminateMember } from '../../cli/commands/export.ts';
+import { clusterOf } from '../../sim/services/etcd/service.ts';
+import type { ImportedDirectory } from '../../sim/services/etcd/world.ts';
 
-function started(scenarioName: string, seed: string): OpenRun {
+function started(scenarioName: string, seed: string): Run {
   const scenario = findScenario(scenarioName);
   if (scenario === undefined) throw new Error(`there is no ${scenarioName}`);
   return openRun({
@@ -25,13 +28,13 @@ function started(scenarioName: string, seed: string): OpenRun {
   });
 }
 
-function processOf(run: OpenRun, member: number) {
-  const process = run.cluster.processes[member - 1];
+function processOf(run: Run, member: number) {
+  const process = clusterOf(run).processes[member - 1];
   if (process === undefined) throw new Error(`there is no n${member}`);
   return process;
 }
 
-function imageOf(run: OpenRun, member: number): DiskImage {
+function imageOf(run: Run, member: number): DiskImage {
   return imageAfterCrash(processOf(run, member).disk, 'keep', new RandomStream('look'));
 }
 
@@ -52,10 +55,10 @@ describe('a clean stop', () => {
       const process = processOf(run, 2);
       const member = process.requireMember();
       const { appliedIndex } = member;
-      const contents = contentsOfStore(storeOf(run.cluster, 2), 3);
+      const contents = contentsOfStore(storeOf(clusterOf(run), 2), 3);
       const lost = examined(imageOf(run, 2));
       if ((lost.appliedIndex ?? 0) < appliedIndex) behind++;
-      expect(run.terminate(2)).toBe(true);
+      expect(terminateMember(run, 2)).toBe(true);
       expect(member.stopped).toBe(true);
       expect(process.isUp).toBe(false);
       expect(process.disk.hasUnsynced()).toBe(false);
@@ -73,10 +76,10 @@ describe('a clean stop', () => {
         seed: '1',
         members: 1,
         interventions: [],
-        imported: [{ ...image, node, cluster }],
+        imported: [{ ...image, node, cluster } as ImportedDirectory],
       });
       next.runUntil(200 * nsPerMs);
-      expect(contentsOfStore(storeOf(next.cluster, 1), 3)).toMatchObject(contents);
+      expect(contentsOfStore(storeOf(clusterOf(next), 1), 3)).toMatchObject(contents);
     }
     expect(behind).toBeGreaterThan(3);
     expect(snapshots).toBeGreaterThan(3);
@@ -114,11 +117,11 @@ describe('a clean stop', () => {
   it('takes nothing any more from its beginning on, and whoever waited learns that the outcome is open', () => {
     const run = started('long-way-back', '4');
     run.runUntil(3000 * nsPerMs);
-    const leader = run.cluster.leader();
+    const leader = clusterOf(run).leader();
     const process = processOf(run, leader);
     const member = process.requireMember();
     // Until the leader works on a client's write.
-    const { calls } = run.cluster.history;
+    const { calls } = clusterOf(run).history;
     const open = (): boolean =>
       calls.some(({ outcome, request }) => outcome === null && request.kind === 'put');
     for (let ms = 3000; !open() && ms < 4000; ms++) run.runUntil(ms * nsPerMs);
@@ -129,25 +132,25 @@ describe('a clean stop', () => {
     expect(member.ready).toBe(false);
     expect(member.stopped).toBe(false);
     member.stop();
-    expect(run.terminate(leader)).toBe(true);
+    expect(terminateMember(run, leader)).toBe(true);
     expect(member.appliedIndex).toBe(applied);
     run.runUntil(8000 * nsPerMs);
     // The others went on without it.
-    expect(run.cluster.leader()).not.toBe(leader);
-    expect(run.cluster.leader()).not.toBe(0);
-    expect(run.cluster.violations).toEqual([]);
+    expect(clusterOf(run).leader()).not.toBe(leader);
+    expect(clusterOf(run).leader()).not.toBe(0);
+    expect(clusterOf(run).violations).toEqual([]);
   });
 
   it('can not come to its end on a disk that completes nothing', () => {
     const run = started('calm-days', '5');
     run.runUntil(2000 * nsPerMs);
-    run.cluster.intervene({ kind: 'diskStall', member: 1 });
-    expect(run.terminate(1)).toBe(false);
+    run.injector.apply({ kind: 'diskStall', member: 1 });
+    expect(terminateMember(run, 1)).toBe(false);
     expect(processOf(run, 1).isUp).toBe(true);
-    run.cluster.intervene({ kind: 'diskRelease', member: 1 });
+    run.injector.apply({ kind: 'diskRelease', member: 1 });
     run.runUntil(15_000 * nsPerMs);
     expect(processOf(run, 1).isUp).toBe(false);
-    expect(run.terminate(1)).toBe(false);
+    expect(terminateMember(run, 1)).toBe(false);
   });
 });
 
@@ -155,7 +158,7 @@ it('a directory of a cluster with users goes on: clients have the rights of its 
   const run = started('auth-churn', '1');
   run.runUntil(4000 * nsPerMs);
   expect(processOf(run, 2).requireMember().state?.auth.enabled).toBe(true);
-  expect(run.terminate(2)).toBe(true);
+  expect(terminateMember(run, 2)).toBe(true);
   const image = imageOf(run, 2);
   const { node, cluster } = examined(image).wal;
   const next = openRun({
@@ -164,7 +167,7 @@ it('a directory of a cluster with users goes on: clients have the rights of its 
     members: 1,
     durationMs: 2000,
     interventions: [],
-    imported: [{ ...image, node, cluster }],
+    imported: [{ ...image, node, cluster } as ImportedDirectory],
   });
   const { info } = next.close();
   expect(info.verdict.violations).toEqual([]);

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { type Ran, bin, detcdHere, detcdIn } from './run_here.ts';
+import { commands } from '../../cli/command_line.ts';
 
 let folder = '';
 
@@ -23,22 +24,10 @@ describe('detcd', () => {
   it('helps: alone, with --help, and per command', () => {
     expect(detcd().code).toBe(2);
     expect(detcdHere('--help')).toMatchObject({ code: 0, err: '' });
-    for (const command of [
-      'list',
-      'run',
-      'replay',
-      'swarm',
-      'report',
-      'diff',
-      'check',
-      'dump-logs',
-      'dump-db',
-      'export',
-      'import',
-    ]) {
+    for (const { name: command } of commands.filter(({ name }) => name !== 'ctl')) {
       const { code, out } = detcdHere(command, '--help');
       expect(code).toBe(0);
-      expect(out).toContain(`usage: detcd ${command}`);
+      expect(out).toContain(`Usage: detcd ${command}`);
     }
     expect(detcd('--version').out).toMatch(/^\d+\.\d+\.\d+\n$/);
   });
@@ -82,7 +71,7 @@ describe('detcd', () => {
     // What is told first, by a client's operations or by the disks, depends on the seed. However the lines break.
     const said = first.out.replaceAll(/\s+/g, ' ');
     expect(said).toMatch(
-      /VIOLATED (linearizability .* by c\d had returned at [\d.]+ s|committed entries .* not on the disks of n1)/,
+      /VIOLATED (history\/linearizability .* by c\d had returned at [\d.]+ s|raft\/commit-quorum .* not on the disks of n1)/,
     );
     const again = /again\s+npx detcd (.*)/.exec(first.out)?.[1] ?? '';
     const second = detcdHere(...again.split(' '), '--no-out');
@@ -123,17 +112,20 @@ describe('detcd', () => {
   });
 
   it.each([
-    [['frobnicate'], 'there is no command "frobnicate". Commands: list, run,'],
-    [['swram'], 'there is no command "swram". Did you mean swarm?'],
+    [['frobnicate'], "unknown command 'frobnicate'\n`detcd --help` lists the commands."],
+    [['swram'], "unknown command 'swram'\n(Did you mean swarm?)"],
     [['run', 'crash-strom'], 'Did you mean crash-storm?'],
     [['run', 'split-vote', '--bug', 'local-read'], 'Did you mean local-reads?'],
-    [['run'], 'expected the name of a scenario, got nothing'],
+    [['run'], "missing required argument 'SCENARIO'"],
     [['run', 'leader-isolate'], 'there is no scenario "leader-isolate". Did you mean leader-isolated?'],
     [['run', 'nonsense'], 'there is no scenario "nonsense". `detcd list` shows all of them.'],
-    [['run', 'split-vote', 'split-vote'], 'got also "split-vote"'],
-    [['run', 'split-vote', '--sed', '3'], 'unknown flag --sed'],
-    [['run', 'split-vote', '--seed'], '--seed needs a value'],
-    [['run', 'split-vote', '--json=yes'], '--json takes no value'],
+    [['run', 'split-vote', 'split-vote'], 'too many arguments'],
+    [['run', 'split-vote', '--sed', '3'], "unknown option '--sed'\n(Did you mean --seed?)"],
+    [['run', 'split-vote', '--seed'], "'--seed <N>' argument missing"],
+    [['run', 'split-vote', '--out', ''], '--out needs a value'],
+    [['fleet', 'stauts'], 'Did you mean status?'],
+    [['fleet', 'status', '--bd=postgres://me:secret@host'], "unknown option '--bd=postgres://...'"],
+    [['run', 'split-vote', '--json=yes'], "unknown option '--json=yes'"],
     [['run', 'split-vote', '--seed', '-4'], '--seed'],
     [
       ['run', 'split-vote', '--seed', 'x'],
@@ -151,9 +143,9 @@ describe('detcd', () => {
       ['run', 'split-vote', '--bug', 'gremlin'],
       'there is no planted bug "gremlin". `detcd bugs` shows all of them.',
     ],
-    [['list', 'extra'], 'expected no arguments, got "extra"'],
+    [['list', 'extra'], 'too many arguments'],
     [['check', 'split-vote'], 'say what to check: --determinism'],
-    [['replay'], 'expected a trace file, got nothing'],
+    [['replay'], "missing required argument 'TRACE'"],
     [['replay', 'missing.detcd'], "missing.detcd: can't read it: no such file or directory"],
     [['replay', '.'], '.: expected a trace file, found a directory'],
   ])('answers %j with a sentence and exit code 2', (args, sentence) => {

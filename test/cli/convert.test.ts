@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { runScenario } from '../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { encodeRunFile } from '../../sim/trace/codec.ts';
 import { detcdHere } from './run_here.ts';
 
 const file = runScenario({
-  scenario: findScenario('leader-isolated') as Scenario,
+  scenario: findScenario('leader-isolated') as EtcdScenario,
   seed: '1',
   members: 3,
   clients: 2,
@@ -50,8 +50,8 @@ describe('detcd convert', () => {
   });
 
   it.each([
-    [[], 'expected a trace and a file to write, got nothing'],
-    [['run.detcd'], 'expected a trace and a file to write, got only'],
+    [[], "missing required argument 'TRACE'"],
+    [['run.detcd'], "missing required argument 'FILE'"],
     [['run.detcd', 'run.xml'], 'expected a name that ends with .detcd, .jsonl.gz, .jsonl, .json, .html'],
     [['no.detcd', 'run.jsonl'], "can't read it"],
     [['run.detcd', 'missing/run.jsonl'], "can't write it"],

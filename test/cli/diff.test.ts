@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { firstDifferentEvent } from '../../cli/diff.ts';
+import { firstDifferentEvent } from '../../cli/commands/diff.ts';
 import { grouped } from '../../sim/api/format.ts';
-import { type RunRequest, runScenario } from '../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { runScenario, type RunRequest } from '../../sim/run/run.ts';
+import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { encodeRunFile, type RunFile } from '../../sim/trace/codec.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import { Trace } from '../../sim/trace/trace.ts';
@@ -18,7 +18,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(folder, { recursive: true }));
 
-const scenario = findScenario('leader-isolated') as Scenario;
+const scenario = findScenario('leader-isolated') as EtcdScenario;
 
 function run(changed: Partial<RunRequest> = {}): RunFile {
   return runScenario({ scenario, seed: '1', members: 3, clients: 2, durationMs: 2000, ...changed });
@@ -79,9 +79,9 @@ describe('detcd diff', () => {
   });
 
   it.each([
-    [[], 'expected two trace files, got nothing'],
-    [['a'], 'expected two trace files, got only "a"'],
-    [['a', 'b', 'c'], 'got also "c"'],
+    [[], "missing required argument 'A'"],
+    [['a'], "missing required argument 'B'"],
+    [['a', 'b', 'c'], 'too many arguments'],
     [['missing.detcd', 'b'], "missing.detcd: can't read it: no such file or directory"],
     [['a', 'b', '--rows', '0'], '--rows: expected a whole number from 1 to 1000, got "0"'],
   ])('answers %j with a sentence and exit code 2', (args, sentence) => {

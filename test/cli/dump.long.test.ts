@@ -9,11 +9,15 @@ import { encodeConfChangeV2 } from '../../core/raft/wire.ts';
 import { ReadOnlyDisk } from '../../core/serve/host/disk.ts';
 import { Backend } from '../../core/storage/backend/backend.ts';
 import { verifyWal } from '../../core/storage/wal/recover.ts';
-import { dumpWal } from '../../cli/data_directory.ts';
-import { logsText } from '../../cli/dump_logs.ts';
-import { entryWords } from '../../cli/entry_text.ts';
-import { writeImage } from '../../cli/export.ts';
-import { firstDifference, type ImportedMember, readDirectory } from '../../cli/import_directory.ts';
+import { dumpWal } from '../../cli/data_directory/member_files.ts';
+import { logsText } from '../../cli/commands/dump_logs.ts';
+import { entryWords } from '../../cli/data_directory/entry_text.ts';
+import { writeImage } from '../../cli/commands/export.ts';
+import {
+  firstDifference,
+  type ImportedMember,
+  readDirectory,
+} from '../../cli/data_directory/import_directory.ts';
 import { loadImage } from '../../sim/world/disk/image.ts';
 import { DiskBench } from '../world/disk/host.ts';
 import { memberDirectory, node } from './member_directory.ts';
@@ -296,28 +300,31 @@ describe('an imported directory', () => {
 
 describe('mistakes on the command line', () => {
   it.each([
-    [['dump-logs'], 'expected a directory, got nothing'],
+    [['dump-logs'], "missing required argument 'DIR'"],
     [['dump-logs', 'missing'], 'missing: no such file or directory'],
     [['dump-logs', 'package.json'], 'package.json: expected a directory, found a file'],
     [
       ['dump-logs', 'docs'],
       "docs: expected a member's data directory, with files member/wal/*.wal, and found none",
     ],
-    [['dump-logs', 'docs', 'core'], 'got also "core"'],
-    [['dump-logs', 'docs', '--frm', '2'], 'unknown flag --frm'],
+    [['dump-logs', 'docs', 'core'], 'too many arguments'],
+    [['dump-logs', 'docs', '--frm', '2'], "unknown option '--frm'"],
     [['dump-logs', 'docs', '--from', '-2'], '--from'],
     [['dump-logs', 'docs', '--limit', 'x'], '--limit'],
-    [['dump-db'], 'expected a database file, got nothing'],
+    [['dump-db'], "missing required argument 'FILE'"],
     [['dump-db', 'missing'], 'missing: no such file or directory'],
     [['dump-db', 'docs'], 'docs: expected a database file or a data directory with member/snap/db'],
-    [['dump-db', 'a', 'b', 'c'], 'got also "c"'],
-    [['import'], 'expected a data directory, got nothing'],
+    [['dump-db', 'a', 'b', 'c'], 'too many arguments'],
+    [['import'], "missing required argument 'DIR'"],
     [['import', 'docs'], "docs: expected a member's data directory"],
-    [['export'], 'expected a trace file and a directory to write to, got nothing'],
-    [['export', 'a'], 'expected a trace file and a directory to write to, got only "a"'],
-    [['export', 'a', 'b', 'c'], 'got also "c"'],
-    [['export', 'missing', 'b'], "missing: can't read it: no such file or directory"],
-    [['export', 'package.json', 'b'], 'package.json: not a detcd trace'],
+    [['export', '--member=n1', '--at=1s'], "missing required argument 'RUN'"],
+    [['export', '--member=n1', '--at=1s', 'a'], "missing required argument 'DIR'"],
+    [['export', '--member=n1', '--at=1s', 'a', 'b', 'c'], 'too many arguments'],
+    [
+      ['export', '--member=n1', '--at=1s', 'missing', 'b'],
+      "missing: can't read it: no such file or directory",
+    ],
+    [['export', '--member=n1', '--at=1s', 'package.json', 'b'], 'package.json: not a detcd trace'],
   ])('%j', (args, sentence) => {
     const { code, out, err } = detcdHere(...args);
     expect(err).toContain(sentence);

@@ -5,15 +5,17 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ReadOnlyDisk } from '../../core/serve/host/disk.ts';
 import { noSnapshot, verifyWal } from '../../core/storage/wal/recover.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { examine } from '../../cli/import_directory.ts';
+import { examine } from '../../cli/data_directory/import_directory.ts';
 import { readRunFile } from '../../sim/api/run_files.ts';
-import { requestOf } from '../../cli/which_run.ts';
-import { openRun, runScenario } from '../../sim/services/etcd/run.ts';
+import { requestOf } from '../../cli/shared/which_run.ts';
+import { openRun, runScenario } from '../../sim/run/run.ts';
 import { encodeRunFile } from '../../sim/trace/codec.ts';
 import { firstDifference } from '../../sim/trace/trace.ts';
 import { imageAfterCrash } from '../../sim/world/disk/image.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { detcdHere } from './run_here.ts';
+import type { Cluster } from '../../sim/services/etcd/cluster.ts';
+import { clusterOf } from '../../sim/services/etcd/service.ts';
 
 let folder = '';
 let trace = '';
@@ -53,12 +55,12 @@ describe('a run that is opened', () => {
     const run = openRun(request());
     for (const atNs of [0, 700_000_001, 700_000_001, 2_345_678_901, 4_000_000_000]) {
       expect(run.runUntil(atNs)).toBe(atNs);
-      const { trace: part } = run.cluster.world;
+      const { trace: part } = clusterOf(run).world;
       expect(firstDifference(whole.trace, part)).toBe(part.length);
     }
     expect(run.runUntil(5_000_000_000)).toBe(4_000_000_000);
     run.finish();
-    const { trace: end, scheduler } = run.cluster.world;
+    const { trace: end, scheduler } = clusterOf(run).world;
     expect(firstDifference(whole.trace, end)).toBe(end.length);
     expect(scheduler.nowNs).toBe(whole.info.summary.virtualNs);
   });
@@ -70,13 +72,13 @@ describe('a run that is opened', () => {
       watched.runUntil(atNs);
       for (const mode of ['keep', 'drop', 'tear'] as const) {
         imageAfterCrash(
-          (watched.cluster.processes[1] as (typeof watched.cluster.processes)[0]).disk,
+          (clusterOf(watched).processes[1] as Cluster['processes'][0]).disk,
           mode,
           new RandomStream('look'),
         );
       }
     }
-    expect(watched.cluster.world.trace.digestText).toBe(plain.cluster.world.trace.digestText);
+    expect(clusterOf(watched).world.trace.digestText).toBe(clusterOf(plain).world.trace.digestText);
   });
 });
 
@@ -114,7 +116,7 @@ describe('detcd export', () => {
 
   it('loses what the way of the crash loses', () => {
     const run = openRun(requestOf(readRunFile(trace).info, trace, []));
-    const { disk } = run.cluster.processes[0] as (typeof run.cluster.processes)[0];
+    const { disk } = clusterOf(run).processes[0] as Cluster['processes'][0];
     let ms = 1000;
     while (!disk.hasUnsynced() && ms < 4000) run.runUntil(++ms * 1_000_000);
     const bytes = (name: string, ...how: string[]) => {
@@ -128,7 +130,7 @@ describe('detcd export', () => {
 
   it('with --clean leaves what etcd leaves after SIGTERM: the database holds all that was applied', () => {
     const run = openRun(requestOf(readRunFile(trace).info, trace, []));
-    const process = run.cluster.processes[0] as (typeof run.cluster.processes)[0];
+    const process = clusterOf(run).processes[0] as Cluster['processes'][0];
     const savedOf = (name: string) => examine(new ReadOnlyDisk(at(name))).appliedIndex ?? 0;
     // Soon after it has applied something, which the backend commits some time later.
     let ms = 1500;
@@ -169,15 +171,15 @@ describe('detcd export', () => {
     mkdirSync(at('full/inside'), { recursive: true });
     const good = ['--member', 'n1', '--at', '1s'];
     const cases: readonly (readonly [readonly string[], string])[] = [
-      [[at('new')], 'say whose disk: --member n1 to n3'],
+      [[at('new')], "required option '--member <nN>'"],
       [['--member', 'n4', '--at', '1s', at('new')], '--member: expected n1 to n3, got "n4"'],
       [['--member', '1', '--at', '1s', at('new')], '--member: expected n1 to n3, got "1"'],
-      [['--member', 'n1', at('new')], 'say when: --at TIME'],
+      [['--member', 'n1', at('new')], "required option '--at <TIME>'"],
       [['--member', 'n1', '--at', 'noon', at('new')], '--at: expected a virtual time such as 12.5s'],
       [['--member', 'n1', '--at', '1.5', at('new')], '--at: expected a virtual time'],
       [['--member', 'n1', '--at', '5s', at('new')], "--at: the run's load ended at 4.000 s"],
-      [[...good, '--crash', 'burn', at('new')], '--crash: expected keep, drop, tear, got "burn"'],
-      [[...good, '--crash', 'drop', '--clean', at('new')], '--clean: means that there is no --crash'],
+      [[...good, '--crash', 'burn', at('new')], "'burn' is invalid. Allowed choices are keep, drop, tear"],
+      [[...good, '--crash', 'drop', '--clean', at('new')], "'--clean' cannot be used with option '--crash"],
       [[...good, at('full')], 'full: is not empty'],
       [[...good, trace], 'expected a directory, found a file'],
     ];

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { historyTimeline } from '../../cli/history_timeline.ts';
+import { historyTimeline } from '../../cli/shared/history_timeline.ts';
 import { judgeRecorded, parseRecorded } from '../../sim/api/history_file.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 

@@ -3,12 +3,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { readRunFile } from '../../sim/api/run_files.ts';
-import { requestOf } from '../../cli/which_run.ts';
-import { openRun } from '../../sim/services/etcd/run.ts';
+import { requestOf } from '../../cli/shared/which_run.ts';
+import { openRun } from '../../sim/run/run.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { storeOf, writeImage } from '../storage/directories.ts';
 import { memberDirectory } from './member_directory.ts';
 import { detcdHere } from './run_here.ts';
+import { clusterOf } from '../../sim/services/etcd/service.ts';
 
 let folder = '';
 const at = (name: string): string => join(folder, name);
@@ -36,7 +37,7 @@ beforeAll(() => {
   run.finish();
   for (const member of [1, 2, 3]) {
     ran('export', trace, '--member', `n${member}`, '--at', 'end', '--clean', at(`n${member}`));
-    const store = storeOf(run.cluster, member);
+    const store = storeOf(clusterOf(run), member);
     held.push({ revision: store.currentRevision, hashKv: store.hashKv().hash });
   }
 });
@@ -82,7 +83,7 @@ describe('detcd import', () => {
     expect(imported(...names.map(at), ...short, '--no-out').digest).toBe(run.digest);
     expect(names.map((name) => filesOf(at(name)))).toEqual(before);
     const trace = at('together/trace.detcd');
-    expect(ran('replay', '--import', at('n2'), trace, at('n1'), at('n3'))).toContain('SAME');
+    expect(ran('replay', trace, '--import', at('n2'), at('n1'), at('n3'))).toContain('SAME');
   });
 
   it('runs what it is told to, and finds on a directory what it finds without', () => {
@@ -147,16 +148,16 @@ describe('detcd import', () => {
     ran('import', at('n1'), ...short, '--out', at('judged'));
     const trace = at('judged/trace.detcd');
     const cases: readonly (readonly [readonly string[], string])[] = [
-      [['import'], 'expected a data directory, got nothing'],
+      [['import'], "missing required argument 'DIR'"],
       [['import', at('none')], 'no such file or directory'],
       [['import', at('n1/member')], 'expected the data directory itself, the one that holds member/'],
-      [['import', at('n1'), '--members', '3'], 'unknown flag --members'],
+      [['import', at('n1'), '--members', '3'], "unknown option '--members'"],
       [['import', at('n1'), '--scenario', 'calm'], 'there is no scenario "calm". Did you mean calm-days?'],
       [['import', at('n1'), at('twin')], `${at('n1')} and ${at('twin')} are both of member 1`],
       [['import', at('n1'), at('foreign')], 'expected members of one cluster'],
       [['import', at('n3'), at('n1')], 'or of one that goes on alone; missing: 2'],
       [['replay', trace], 'was recorded on imported directories; name them with --import DIR...: member 1'],
-      [['replay', trace, '--import'], '--import needs a value'],
+      [['replay', trace, '--import'], "'--import <DIR...>' argument missing"],
       [['replay', trace, '--import', at('n2')], `${at('n2')} is not what ${trace} was recorded on`],
       [['replay', trace, '--import', at('changed')], 'is not what'],
       [['replay', trace, '--import', at('n1'), at('n2'), at('n3')], 'recorded on 1 directory, got 3'],

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ReadOnlyDisk } from '../../core/serve/host/disk.ts';
-import { examine } from '../../cli/import_directory.ts';
+import { examine } from '../../cli/data_directory/import_directory.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { EtcdProcess, hasEtcd, withEtcd } from '../etcd_process.ts';
 import { contentsOfEtcd } from '../storage/directories.ts';

@@ -4,7 +4,7 @@ import { env, execPath } from 'node:process';
 import { dirname, join, relative } from 'node:path';
 import { expect, it } from 'vitest';
 import { version } from '../../core/version.ts';
-import { listedScenarios } from '../../cli/listed_scenarios.ts';
+import { listedScenarios } from '../../cli/shared/listed_scenarios.ts';
 import { root } from '../tidy/sources.ts';
 import { bin, detcdIn } from './run_here.ts';
 

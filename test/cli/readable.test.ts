@@ -1,8 +1,8 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EntryType, makeEntry } from '../../core/raft/entry.ts';
-import { entryWords } from '../../cli/entry_text.ts';
-import { hexId, jsonText, quoted } from '../../cli/readable.ts';
+import { entryWords } from '../../cli/data_directory/entry_text.ts';
+import { hexId, jsonText, quoted } from '../../cli/data_directory/readable.ts';
 import { message } from './member_directory.ts';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);

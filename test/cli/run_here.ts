@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { env } from 'node:process';
 import { fileURLToPath } from 'node:url';
 import { expect, vi } from 'vitest';
-import { commandNamed, commands, runCommand } from '../../cli/command_line.ts';
+import { commands, runLoaded } from '../../cli/command_line.ts';
 import { root } from '../tidy/sources.ts';
 
 export interface Ran {
@@ -29,18 +29,13 @@ export function detcdIn(folder: string, ...args: string[]): Ran {
   return { code: child.status, out: child.stdout, err: child.stderr };
 }
 
-const loaded = new Map(
+const loaded = Object.fromEntries(
   await Promise.all(commands.map(async ({ name, load }) => [name, await load()] as const)),
 );
 
 /** The same without a new process, for the many ways to be wrong. */
 export function detcdHere(...args: string[]): Ran {
-  const [name, ...rest] = args;
-  const { code, written } = caught(() => {
-    const entry = commandNamed(name);
-    const command = typeof entry === 'number' ? undefined : loaded.get(entry.name);
-    return command === undefined ? entry : runCommand(command, rest);
-  });
+  const { code, written } = caught(() => runLoaded(args, loaded));
   if (typeof code !== 'number') throw new Error(`detcd ${args[0]} goes on by itself: use detcdIn`);
   return { code, ...written };
 }

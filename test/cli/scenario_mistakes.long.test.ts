@@ -17,7 +17,7 @@ function told(name: string, line: string, where: 'nemesis' | 'workload' = 'nemes
   const [nemesis, workload] = where === 'nemesis' ? [line, ''] : ['', line];
   writeFileSync(
     path,
-    `export default { name: '${name}', sentence: 'Wrong.', members: 3, clients: 1, durationMs: 1000, sometimes: [],
+    `export default { name: '${name}', clients: 1, durationMs: 1000,
       *nemesis(story) { yield* story.sleep(10);
 ${nemesis}
       }, *workload(client) { yield* client.sleep(10);
@@ -32,10 +32,10 @@ ${workload}
 it('what a scenario does wrong is told with its place in the file, and without a stack', () => {
   expect(told('typo', 'story.foo();')).toBe('3:7: TypeError: story.foo is not a function');
   expect(told('nobody', 'story.crash(0);')).toBe(
-    '3:7: there is no member 0: the run has members 1 to 3; leader() and untilLeader() give 0 when nobody leads',
+    '3:7: there is no machine 0: use 1 (n1), 2 (n2), 3 (n3), 4 (c1). leader() and untilLeader() return 0 when there is no leader.',
   );
   expect(told('half', 'story.links({ lossPer10k: 0.5 });')).toMatch(
-    /^3:7: links: expected lossPer10k to be a whole number from 0 to 10000, got 0.5/,
+    /^3:7: links: expected `lossPer10k` to be a whole number from 0 to 10000, found 0.5/,
   );
   expect(told('client', 'story.cutOffClient(2);')).toMatch(/^3:7: there is no client 2: the run has 1/);
   expect(told('clock', 'Date.now();')).toMatch(/^3:\d+: Date.now was called during a run/);

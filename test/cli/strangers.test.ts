@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { writeImage } from '../../cli/export.ts';
+import { writeImage } from '../../cli/commands/export.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { runScenario } from '../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { encodeRunFile } from '../../sim/trace/codec.ts';
 import { jsonLines } from '../../sim/trace/json_lines.ts';
 import type { DiskImage } from '../../sim/world/disk/image.ts';
@@ -16,7 +16,7 @@ import { memberDirectory } from './member_directory.ts';
 import { detcdHere, type Ran } from './run_here.ts';
 
 const run = runScenario({
-  scenario: findScenario('leader-isolated') as Scenario,
+  scenario: findScenario('leader-isolated') as EtcdScenario,
   seed: '1',
   members: 3,
   clients: 1,

@@ -2,7 +2,7 @@ import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFil
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { readResults } from '../../cli/swarm_results.ts';
+import { readResults } from '../../sim/api/swarm_results.ts';
 import { installIn, writeJavaScript, writeTypeScript } from '../search/swarm/my_scenario.ts';
 import { detcdHere, detcdIn, type Ran } from './run_here.ts';
 
@@ -98,19 +98,22 @@ describe('detcd swarm', () => {
     writeTypeScript(folder);
     writeJavaScript(folder, 'throws', "yield* story.sleep(10); throw new Error('oh 12');");
     const ran = swarm('./my-own.ts', 'throws.mjs', '--seeds', '4', '--jobs', '2', '--out', 'own', '--json');
+    expect(ran.err).toBe('');
     expect(ran.code).toBe(1);
     const { failures, scenarios, runs } = JSON.parse(ran.out) as {
       runs: number;
       scenarios: { scenario: string; failedRuns: number }[];
-      failures: { signature: string; lines: string[]; runs: { again: string }[] }[];
+      failures: { details: { message: string }[]; runs: { again: string }[] }[];
     };
     expect(runs).toBe(4);
     expect(scenarios.map(({ scenario, failedRuns }) => [scenario, failedRuns])).toEqual([
       ['my-own', 0],
       ['throws', 2],
     ]);
-    expect(failures.map(({ signature }) => signature)).toEqual(['the run threw: throws.mjs:N: Error: oh N']);
-    expect(failures[0]?.lines[0]).toMatch(/^at .*nemesis.*\(throws\.mjs:\d+:\d+\)$/);
+    expect(failures).toMatchObject([
+      { location: { file: 'throws.mjs' }, message: expect.stringContaining('Error: oh 12') },
+    ]);
+    expect(failures[0]?.details[0]?.message).toMatch(/^at .*nemesis.*\(throws\.mjs:\d+:\d+\)$/);
     expect(failures[0]?.runs[0]?.again).toContain('npx detcd run throws.mjs --seed 1 ');
   });
 
@@ -131,7 +134,7 @@ describe('detcd swarm', () => {
       runs: 5,
       failedRuns: 0,
       green: false,
-      red: ['hopeless never reached this in 5 runs: somebody led'],
+      red: [{ message: 'hopeless never reached this in 5 runs: somebody led' }],
     });
     expect(readFileSync(page, 'utf8')).toContain('<td>hopeless</td><td>5</td>');
     const one = detcdHere('report', join(folder, 'parts', 'results-2-of-2.jsonl'));
@@ -149,9 +152,9 @@ describe('detcd swarm', () => {
     [['--shard', 'half'], '--shard: expected I/N'],
     [['--time', 'soon'], '--time: expected a time from 1s to 24h'],
     [['--canary', '--no-canary'], '--canary and --no-canary contradict each other'],
-    [['--collect', '--stop-on-failure'], 'contradict each other'],
+    [['--collect', '--stop-on-failure'], "'--collect' cannot be used with option '--stop-on-failure'"],
     [['--bug', 'gremlin'], 'there is no planted bug "gremlin"'],
-    [['--seed', '3'], 'unknown flag --seed'],
+    [['--seed', '3'], "unknown option '--seed'"],
   ])('answers %j with a sentence and exit code 2', (args, sentence) => {
     const { code, out, err } = detcdHere('swarm', ...args, '--out', join(folder, 'never'));
     expect(err).toContain(sentence);
@@ -170,7 +173,7 @@ describe('detcd swarm', () => {
 
 describe('detcd report', () => {
   it.each([
-    [[], "expected a swarm's folder or file of results, got nothing"],
+    [[], "missing required argument 'RESULTS'"],
     [['missing'], "missing: can't read it: no such file or directory"],
     [['node_modules/detcd/bin'], 'expected results of `detcd swarm` (*.jsonl), found none'],
     [['node_modules/detcd/package.json'], 'line 1: expected a line of `detcd swarm`, found no JSON'],

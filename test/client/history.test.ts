@@ -7,16 +7,15 @@ import { watchReaders } from '../../scenarios/workloads/watch_readers.ts';
 import { watchResponseKind } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
 import { etcdHistoryOf, type RecordedWatch, registersOf } from '../../sim/services/etcd/call_history.ts';
 import type { Cluster } from '../../sim/services/etcd/cluster.ts';
-import { finale } from '../../sim/services/etcd/finale.ts';
-import { judge } from '../../sim/services/etcd/run.ts';
 import type { Verdict } from '../../sim/trace/run_info.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 import { firstRead, lieAbout } from '../recorded_reads.ts';
-import { finish, runMs, simulated } from './simulated.ts';
+import { finish, runMs } from './simulated.ts';
+import { openCluster } from '../etcd/open_cluster.ts';
 
 /** A run with every kind of operation; each test lies about another part of what was seen. */
 function ended(seed: string): { readonly cluster: Cluster; readonly verdict: () => Verdict } {
-  const cluster = simulated(`history/${seed}`, 4);
+  const { cluster, run } = openCluster({ seed: `history/${seed}`, clients: 4 });
   const mix = etcdMixes.EtcdPutDeleteLease;
   const workload = roles(
     [{ clients: 1, workload: watchReaders(etcdTrafficRange) }],
@@ -24,12 +23,12 @@ function ended(seed: string): { readonly cluster: Cluster; readonly verdict: () 
   );
   for (const client of cluster.clients) client.start(workload(client.workloadClient));
   runMs(cluster, 2800);
-  const end = finale(cluster);
-  return { cluster, verdict: () => judge(cluster, end).verdict };
+  run.finish();
+  return { cluster, verdict: () => run.close().info.verdict };
 }
 
 function statuses({ checks }: Verdict): Record<string, string> {
-  return Object.fromEntries(checks.map(({ name, status }) => [name, status]));
+  return Object.fromEntries(checks.map(({ id, status }) => [id, status]));
 }
 
 describe('a run with all of etcd’s API', () => {
@@ -44,11 +43,11 @@ describe('a run with all of etcd’s API', () => {
     expect(judged.violations).toEqual([]);
     expect(judged.passed).toBe(true);
     expect(statuses(judged)).toMatchObject({
-      linearizability: 'passed',
-      'linearizability of the store': 'passed',
-      'watch: reliable': 'passed',
-      'watch: bookmarkable': 'passed',
-      'lease: no early expiry': 'passed',
+      'history/linearizability': 'passed',
+      'store/linearizability': 'passed',
+      'watch/reliable': 'passed',
+      'watch/bookmarkable': 'passed',
+      'lease/no-early-expiry': 'passed',
     });
   });
 
@@ -105,7 +104,7 @@ describe('a lie', () => {
     );
     const judged = verdict();
     expect(judged.passed).toBe(false);
-    expect(statuses(judged)['linearizability of the store']).toBe('violated');
+    expect(statuses(judged)['store/linearizability']).toBe('violated');
     expect(judged.violations[0]?.operations).toContain(read.id);
   });
 
@@ -118,9 +117,9 @@ describe('a lie', () => {
     const [, second = 0] = eventsOf(watch);
     const [skipped] = watch.responses.splice(second, 1);
     const missed = verdict();
-    expect(statuses(missed)['watch: reliable']).toBe('violated');
+    expect(statuses(missed)['watch/reliable']).toBe('violated');
     if (skipped !== undefined) watch.responses.splice(second, 0, skipped, skipped);
-    expect(statuses(verdict())['watch: unique']).toBe('violated');
+    expect(statuses(verdict())['watch/unique']).toBe('violated');
   });
 
   it('can’t hide behind a range that sorts, in a txn or not', () => {
@@ -131,7 +130,7 @@ describe('a lie', () => {
       yield* etcd.txn({ compare: [], success: [{ kind: 'range', range }], failure: [] });
       yield* etcd.range({ ...range, sort_order: 'ASCEND' });
     });
-    expect(statuses(verdict())['linearizability of the store']).toBe('passed');
+    expect(statuses(verdict())['store/linearizability']).toBe('passed');
     for (const request of cluster.history.calls.slice(-2)) {
       const { outcome } = request;
       if (outcome?.status !== 'ok') throw new Error('expected an answer, found none');
@@ -145,7 +144,7 @@ describe('a lie', () => {
           ? { kind: 'txn', txn: { ...response.txn, responses: response.txn.responses.map(turned) } }
           : turned(response);
       request.outcome = { status: 'ok', response: lied };
-      expect(statuses(verdict())['linearizability of the store']).toBe('violated');
+      expect(statuses(verdict())['store/linearizability']).toBe('violated');
       request.outcome = outcome;
     }
   });

@@ -1,14 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import type { ClientRequest } from '../../core/api/rpcs.ts';
 import { nodeId } from '../../core/base/ids.ts';
-import { noBugs } from '../../core/bugs.ts';
 import type { EtcdClient, KeeperState, Outcome, Task } from '../../core/client/api.ts';
 import { bytes } from '../../core/client/keys.ts';
-import { Cluster } from '../../sim/services/etcd/cluster.ts';
+import type { Cluster } from '../../sim/services/etcd/cluster.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
-import { defaultLinks } from '../../sim/world/network.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { finish, runMs, simulated, storeOf } from './simulated.ts';
+import { openCluster } from '../etcd/open_cluster.ts';
 
 const key = bytes('k');
 
@@ -51,9 +50,9 @@ describe('a kept lease', () => {
     for (let round = 0; round < 3; round++) {
       runMs(cluster, 4000);
       const member = cluster.leader();
-      cluster.intervene({ kind: 'crash', member, mode: 'drop' });
+      cluster.injector.apply({ kind: 'crash', member, mode: 'drop' });
       runMs(cluster, 3000);
-      cluster.intervene({ kind: 'restart', member });
+      cluster.injector.apply({ kind: 'restart', member });
     }
     runMs(cluster, 4000);
     expect(state).toMatchObject({ kind: 'kept' });
@@ -76,8 +75,8 @@ describe('a kept lease', () => {
       })(holder.workloadClient),
     );
     runMs(cluster, 6000);
-    const client = cluster.world.endpointOfClient(2);
-    cluster.intervene({ kind: 'cut', from: [client], to: [1, 2, 3] });
+    const client = cluster.endpointOfClient(2);
+    cluster.injector.apply({ kind: 'cut', from: [client], to: [1, 2, 3] });
     while (keyIsThere(cluster)) runMs(cluster, 50);
     expect(lostNs).toBeGreaterThan(0);
     expect(lostNs).toBeLessThanOrEqual(cluster.world.scheduler.nowNs);
@@ -127,9 +126,9 @@ describe('a signed-in client', () => {
     );
     for (let round = 0; round < 3; round++) {
       runMs(cluster, 2000);
-      cluster.intervene({ kind: 'crash', member: round + 1, mode: 'keep' });
+      cluster.injector.apply({ kind: 'crash', member: round + 1, mode: 'keep' });
       runMs(cluster, 200);
-      cluster.intervene({ kind: 'restart', member: round + 1 });
+      cluster.injector.apply({ kind: 'restart', member: round + 1 });
       runMs(cluster, 4000);
       expect(last).toMatchObject({ status: 'ok' });
     }
@@ -153,8 +152,8 @@ describe('reads', () => {
       yield* etcd.put(key, bytes('old'));
       yield* etcd.sleep(200);
     });
-    cluster.intervene({ kind: 'cut', from: [member], to: others });
-    cluster.intervene({ kind: 'cut', from: others, to: [member] });
+    cluster.injector.apply({ kind: 'cut', from: [member], to: others });
+    cluster.injector.apply({ kind: 'cut', from: others, to: [member] });
     finish(cluster, 1, function* ({ etcd }) {
       for (;;) {
         const put = yield* etcd.put(key, bytes('new'));
@@ -173,18 +172,9 @@ describe('reads', () => {
 
 describe('a machine that runs and is no member', () => {
   it('takes no connections: a client that begins there uses another one', () => {
-    const options = {
-      seed: 'stranger',
-      members: 3,
-      spares: 1,
-      clients: 4,
-      links: defaultLinks,
-      bugs: noBugs,
-    };
-    const cluster = new Cluster(options);
-    cluster.bootAll();
+    const { cluster } = openCluster({ seed: 'stranger', spares: 1, clients: 4 });
     runMs(cluster, 4000);
-    cluster.intervene({ kind: 'restart', member: 4 });
+    cluster.injector.apply({ kind: 'restart', member: 4 });
     runMs(cluster, 500);
     expect(cluster.isUp(4)).toBe(true);
     finish(cluster, 4, function* ({ etcd }) {

@@ -5,18 +5,19 @@ import { kubernetesMixes, kubernetesTraffic } from '../../scenarios/workloads/ku
 import { judgeMultiKeyTxns, multiKeyTxns } from '../../scenarios/workloads/multi_key_txns.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import { turnedAwayTopic } from '../../scenarios/workloads/traffic.ts';
-import { openRun, runScenario } from '../../sim/services/etcd/run.ts';
-import type { Scenario, Workload } from '../../sim/services/etcd/scenario.ts';
+import { openRun, runScenario } from '../../sim/run/run.ts';
+import { clusterOf, etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import type { Workload } from '../../sim/services/etcd/scenario.ts';
 import type { Observed } from '../../sim/run/scenario.ts';
 import { argument, Kind, statusNames } from '../../sim/trace/kinds.ts';
 import type { Trace } from '../../sim/trace/trace.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { runs } from '../runs.ts';
 
-const calm: Scenario = {
+const calm: EtcdScenario = {
   name: 'paced',
-  sentence: 'Nothing goes wrong.',
-  members: 1,
+  description: 'Nothing goes wrong.',
+  machines: { etcd: etcd({ members: 1 }) },
   clients: 2,
   durationMs: 10_000,
   workload: () => (function* () {})(),
@@ -34,7 +35,7 @@ function lateRows(trace: Trace, kind: number): number[] {
 
 /** How many operations began from 4 s on; `slow`: with disks that take 200 ms a write from then on. */
 function lateCalls(workload: Workload, slow: boolean): number {
-  const scenario: Scenario = {
+  const scenario: EtcdScenario = {
     ...calm,
     workload,
     *nemesis(story) {
@@ -44,7 +45,7 @@ function lateCalls(workload: Workload, slow: boolean): number {
   };
   const run = openRun({ scenario, seed: '1' });
   run.runUntil(10 * seconds);
-  return lateRows(run.cluster.world.trace, Kind.invoke).length;
+  return lateRows(run.trace, Kind.invoke).length;
 }
 
 const mixes = {
@@ -69,7 +70,7 @@ describe.each(tried)('%s', (_name, mixed) => {
 });
 
 describe('an open loop', () => {
-  const arrivals = (waitingMax: number): Scenario => ({
+  const arrivals = (waitingMax: number): EtcdScenario => ({
     ...calm,
     clients: 1,
     durationMs: 8000,
@@ -81,7 +82,7 @@ describe('an open loop', () => {
     sometimes: [
       {
         goal: 'turned away',
-        when: (_facts, { notes }) => notes.some(({ topic }) => topic === turnedAwayTopic),
+        when: ({ notes }) => notes.some(({ topic }) => topic === turnedAwayTopic),
       },
     ],
   });
@@ -114,7 +115,7 @@ describe('keys of a mix', () => {
   const shareOfFirst = (workload: Workload): number => {
     const run = openRun({ scenario: { ...calm, clients: 3, workload }, seed: '2' });
     run.runUntil(10 * seconds);
-    const { trace } = run.cluster.world;
+    const { trace } = clusterOf(run).world;
     const texts = lateRows(trace, Kind.invoke).map((row) => trace.text(row, argument('invoke', 'text')));
     expect(texts.length).toBeGreaterThan(300);
     return texts.filter((text) => /\bkey0\b/.test(text)).length / texts.length;
@@ -157,14 +158,19 @@ describe('txns over several keys', () => {
     };
     const [check] = judgeMultiKeyTxns(observed);
     expect(check?.violations).toEqual([
-      { sentence: 'c2 read parts of several writes in group 3: c1.1, nothing, c1.1', atNs: 7 },
+      {
+        messageId: 'workload/torn-group-read',
+        fields: { client: 2, group: 3, values: 'c1.1, nothing, c1.1' },
+        message: 'c2 read parts of several writes in group 3: c1.1, nothing, c1.1',
+        atNs: 7,
+      },
     ]);
-    expect(check?.detail).toBe('more than 25 reads of whole groups');
+    expect(check?.detail?.message).toBe('more than 25 reads of whole groups');
   });
 
   it('are done, nested ones too', () => {
     const workload = multiKeyTxns({ pauseMeanMs: 10 });
-    const scenario = { ...calm, workload, durationMs: 6000, judge: judgeMultiKeyTxns };
+    const scenario = { ...calm, workload, durationMs: 6000, check: judgeMultiKeyTxns };
     const { info, trace } = runScenario({ scenario, seed: '1' });
     expect(info.verdict.violations).toEqual([]);
     const status = argument('return', 'status');

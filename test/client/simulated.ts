@@ -1,17 +1,14 @@
-import { noBugs } from '../../core/bugs.ts';
 import { bytes, prefixRange, text } from '../../core/client/keys.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import type { MvccStore } from '../../core/store/mvcc/store.ts';
-import { Cluster } from '../../sim/services/etcd/cluster.ts';
+import type { Cluster } from '../../sim/services/etcd/cluster.ts';
 import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import { defaultLinks } from '../../sim/world/network.ts';
 import type { Script } from '../../sim/world/script.ts';
+import { openCluster } from '../etcd/open_cluster.ts';
 
 /** Three members, and clients whose scripts a test writes. */
 export function simulated(seed: string, clients: number): Cluster {
-  const cluster = new Cluster({ seed, members: 3, clients, links: defaultLinks, bugs: noBugs });
-  cluster.bootAll();
-  return cluster;
+  return openCluster({ seed, clients }).cluster;
 }
 
 export function runMs(cluster: Cluster, ms: number): void {

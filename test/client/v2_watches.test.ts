@@ -4,11 +4,12 @@ import { EventHistory, V2Watcher } from '../../core/store/v2/watchers.ts';
 import { v2Watches } from '../../scenarios/etcd/v2_watches.ts';
 import { judgeV2Watches, watchesOf } from '../../scenarios/workloads/v2_watches.ts';
 import type { V2WatchEvent } from '../../sim/services/etcd/checkers/v2/operation.ts';
-import { openRun, type RunRequest } from '../../sim/services/etcd/run.ts';
-import type { Scenario, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
-import type { ClientNote } from '../../sim/run/scenario.ts';
+import { openRun, type RunRequest } from '../../sim/run/run.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { isThorough } from '../runs.ts';
+import type { ClientNote } from '../../sim/run/logs.ts';
 
 /** Of the load alone, or with its end, at which watchers listen until they have heard everything. */
 function notesOf(
@@ -18,13 +19,13 @@ function notesOf(
   const run = openRun(request);
   if (isWhole) run.finish();
   else run.runUntil(request.durationMs * nsPerMs);
-  return run.cluster.world.notes;
+  return run.world.notes;
 }
 
 /** Names of the broken promises. Without a search for an order of the operations: `test/client/v2_traffic.test.ts` has that. */
 function broken(notes: readonly ClientNote[]): readonly string[] {
   const checks = judgeV2Watches({ notes }, 1);
-  return checks.filter(({ violations }) => violations.length > 0).map(({ name }) => name);
+  return checks.filter(({ violations }) => violations.length > 0).map(({ id }) => id);
 }
 
 interface Mutant {
@@ -45,13 +46,13 @@ const mutants: readonly Mutant[] = [
   {
     ...quick,
     what: 'leaves out the first event of the past',
-    check: 'v2 watch: reliable',
+    check: 'v2-watch/reliable',
     plant: () => scanning((scan, key, recursive, index) => scan(key, recursive, index + 1)),
   },
   {
     ...quick,
     what: 'tells what comes before the index that was asked for',
-    check: 'v2 watch: nothing before the index',
+    check: 'v2-watch/start-index',
     plant: () => {
       const offered = function (this: V2Watcher, ...[event, ownPath, deleted]: Offer): boolean {
         const wanted = (this.recursive || ownPath || deleted) && !this.isClosed;
@@ -64,7 +65,7 @@ const mutants: readonly Mutant[] = [
   {
     ...quick,
     what: 'tells of refreshes',
-    check: 'v2 watch: filter',
+    check: 'v2-watch/filter',
     plant: () => {
       const add = methodOf(EventHistory.prototype, 'add');
       vi.spyOn(EventHistory.prototype, 'add').mockImplementation(function (this: EventHistory, event) {
@@ -76,7 +77,7 @@ const mutants: readonly Mutant[] = [
     ...quick,
     isWhole: true,
     what: 'tells streams nothing but the past',
-    check: 'v2 watch: reliable',
+    check: 'v2-watch/reliable',
     plant: () => {
       const offer = methodOf(V2Watcher.prototype, 'offer');
       vi.spyOn(V2Watcher.prototype, 'offer').mockImplementation(function (this: V2Watcher, ...offered) {
@@ -87,7 +88,7 @@ const mutants: readonly Mutant[] = [
   {
     ...whole,
     what: 'hides that events are cleared',
-    check: 'v2 watch: history window',
+    check: 'v2-watch/history-window',
     plant: () => {
       scanning((scan, key, recursive, index) => {
         try {
@@ -101,7 +102,7 @@ const mutants: readonly Mutant[] = [
   {
     ...whole,
     what: 'leaves out of a stream what is too much for it',
-    check: 'v2 watch: reliable',
+    check: 'v2-watch/reliable',
     plant: () => {
       const offer = methodOf(V2Watcher.prototype, 'offer');
       const waiting = new WeakMap<V2Watcher, number>();
@@ -144,8 +145,8 @@ describe('watches of the v2 API in a cluster with faults', () => {
   const short = { scenario: v2Watches, seed: '11', durationMs: 2800 } as const;
   const run = openRun(short);
   run.runUntil(short.durationMs * nsPerMs);
-  const { notes } = run.cluster.world;
-  const interventions = run.cluster.interventions.record;
+  const { notes } = run.world;
+  const interventions = run.interventions;
 
   it('hear what they were promised', () => {
     const checks = judgeV2Watches({ notes });
@@ -164,7 +165,7 @@ describe('watches of the v2 API in a cluster with faults', () => {
 
   it('are judged by what was noted of them', () => {
     const at = notes.findIndex(({ topic, data }) => topic === 'v2-watch-heard' && isInside(data, notes));
-    expect(broken(notes.toSpliced(at, 1))).toEqual(['v2 watch: reliable']);
+    expect(broken(notes.toSpliced(at, 1))).toEqual(['v2-watch/reliable']);
     // Unless a snapshot has jumped over it.
     const { id, event } = (notes[at] as ClientNote).data as Heard;
     const skipped = {
@@ -174,7 +175,7 @@ describe('watches of the v2 API in a cluster with faults', () => {
     };
     expect(broken(notes.with(at, skipped))).toEqual([]);
     const early = { ...skipped, data: { id, index: event.index - 1 } };
-    expect(broken(notes.with(at, early))).toEqual(['v2 watch: reliable']);
+    expect(broken(notes.with(at, early))).toEqual(['v2-watch/reliable']);
   });
 
   const tried = isThorough ? mutants : mutants.slice(0, 1);
@@ -207,10 +208,10 @@ describe('a program that waits at a member by the v2 API', () => {
   /** What the second client saw, as texts. */
   function seenBy(watcher: (client: WorkloadClient, seen: string[]) => Script): readonly string[] {
     const seen: string[] = [];
-    const scenario: Scenario = {
+    const scenario: EtcdScenario = {
       name: 'waiting',
-      sentence: 'One writes, another one waits.',
-      members: 1,
+      description: 'One writes, another one waits.',
+      machines: { etcd: etcd({ members: 1 }) },
       clients: 2,
       durationMs: 4000,
       *workload(client) {

@@ -67,9 +67,9 @@ describe.each(seeds)('watches, seed %s', (seed) => {
     for (let round = 0; round < 6; round++) {
       runMs(cluster, 700);
       const member = (round % 3) + 1;
-      cluster.intervene({ kind: 'crash', member, mode: 'drop' });
+      cluster.injector.apply({ kind: 'crash', member, mode: 'drop' });
       runMs(cluster, 300);
-      cluster.intervene({ kind: 'restart', member });
+      cluster.injector.apply({ kind: 'restart', member });
     }
     const last = settle(cluster);
     for (const each of heard) expectEverything(each, last);
@@ -82,12 +82,16 @@ describe.each(seeds)('watches, seed %s', (seed) => {
     for (let round = 0; round < 6; round++) {
       runMs(cluster, 500);
       const member = (round % 3) + 1;
-      const clients = heard.map((_, i) => cluster.world.endpointOfClient(2 + i));
-      if (round % 2 === 0) cluster.intervene({ kind: 'cut', from: [member], to: clients });
+      const clients = heard.map((_, i) => cluster.endpointOfClient(2 + i));
+      if (round % 2 === 0) cluster.injector.apply({ kind: 'cut', from: [member], to: clients });
       else
-        cluster.intervene({ kind: 'cut', from: [member], to: [1, 2, 3].filter((each) => each !== member) });
+        cluster.injector.apply({
+          kind: 'cut',
+          from: [member],
+          to: [1, 2, 3].filter((each) => each !== member),
+        });
       runMs(cluster, 1500);
-      cluster.intervene({ kind: 'heal' });
+      cluster.injector.apply({ kind: 'heal' });
     }
     const last = settle(cluster);
     for (const each of heard) expectEverything(each, last);
@@ -104,9 +108,9 @@ describe.each(seeds)('watches, seed %s', (seed) => {
         const now = yield* etcd.get(bytes('k0'));
         if (now.status === 'ok') yield* etcd.compact(now.response.header.revision - 5);
       });
-      cluster.intervene({ kind: 'crash', member: round + 1, mode: 'drop' });
+      cluster.injector.apply({ kind: 'crash', member: round + 1, mode: 'drop' });
       runMs(cluster, 200);
-      cluster.intervene({ kind: 'restart', member: round + 1 });
+      cluster.injector.apply({ kind: 'restart', member: round + 1 });
     }
     start(cluster, 5, (client) => hearing(client, 2, late));
     const last = settle(cluster);

@@ -9,8 +9,9 @@ import {
 import { pickWeighted, roles } from '../../scenarios/workloads/traffic.ts';
 import { compactor, watchReaders } from '../../scenarios/workloads/watch_readers.ts';
 import { watchResponseKind } from '../../sim/services/etcd/checkers/history/etcd_history.ts';
-import { openRun, runScenario } from '../../sim/services/etcd/run.ts';
-import type { Scenario, Workload } from '../../sim/services/etcd/scenario.ts';
+import { openRun, runScenario } from '../../sim/run/run.ts';
+import { clusterOf, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import type { Workload } from '../../sim/services/etcd/scenario.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { isThorough } from '../runs.ts';
 
@@ -23,7 +24,7 @@ const traffics: readonly (readonly [string, Range, Workload])[] = [
   ),
 ];
 
-function stormy(range: Range, traffic: Workload): Scenario {
+function stormy(range: Range, traffic: Workload): EtcdScenario {
   const workload = roles(
     [
       { clients: 1, workload: compactor() },
@@ -57,7 +58,7 @@ describe('the readers of watches', () => {
       durationMs: 12_000,
     });
     run.finish();
-    const { watches } = run.cluster.history;
+    const { watches } = clusterOf(run).history;
     const starts = watches.map(({ request }) => request.start_revision ?? 0);
     expect(starts).toContain(0);
     expect(Math.max(...starts)).toBeGreaterThan(50);
@@ -65,7 +66,7 @@ describe('the readers of watches', () => {
       watches.flatMap(({ responses }) => responses.map(({ response }) => watchResponseKind(response))),
     );
     for (const kind of ['created', 'events', 'progress', 'canceled'] as const) expect(kinds).toContain(kind);
-    expect(run.cluster.world.facts.watchesResumed).toBeGreaterThan(0);
+    expect(clusterOf(run).world.facts.watchesResumed).toBeGreaterThan(0);
   });
 });
 

@@ -3,30 +3,22 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Member } from '../../core/server/member.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
-import { Cluster } from '../../sim/services/etcd/cluster.ts';
-import { differentHashes, finale, laggingWatchers } from '../../sim/services/etcd/finale.ts';
-import { defaultLinks } from '../../sim/world/network.ts';
+import type { Cluster } from '../../sim/services/etcd/cluster.ts';
+import { differentHashes, laggingWatchers } from '../../sim/services/etcd/recovery.ts';
+import { openCluster } from './open_cluster.ts';
 
 function quiet(): Cluster {
-  const cluster = new Cluster({
-    seed: 'agreement',
-    members: 3,
-    clients: 2,
-    links: defaultLinks,
-    bugs: new Set(),
-  });
-  cluster.bootAll();
   const workload = registers({ ...mixedRegisters, pauseMeanMs: 10 });
-  for (const client of cluster.clients) client.start(workload(client.workloadClient));
+  const { cluster, run } = openCluster({ seed: 'agreement', clients: 2, workload });
   cluster.run(1_500_000_000);
-  expect(finale(cluster)).toMatchObject({ judged: true, stalled: null, diverged: null });
+  expect(run.close().info.verdict).toMatchObject({ passed: true, violations: [] });
   return cluster;
 }
 
 const cluster = quiet();
 
 function told(): string | null {
-  return cluster.disagreement() ?? laggingWatchers(cluster) ?? differentHashes(cluster);
+  return (cluster.disagreement() ?? laggingWatchers(cluster) ?? differentHashes(cluster))?.message ?? null;
 }
 
 function memberOf(number: number): Member {

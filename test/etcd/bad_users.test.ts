@@ -2,14 +2,14 @@ import { expect, it } from 'vitest';
 import { forgedMessages } from '../../scenarios/etcd/forged_messages.ts';
 import { fromText } from '../../core/base/bytes.ts';
 import { nodeId } from '../../core/base/ids.ts';
-import { openRun, runScenario } from '../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { openRun, runScenario } from '../../sim/run/run.ts';
+import { clusterOf, etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { withStoredFaults } from '../fault_schedules.ts';
 
-const calm: Scenario = {
+const calm: EtcdScenario = {
   name: 'bad-users',
-  sentence: 'One of them.',
-  members: 3,
+  description: 'One of them.',
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 2,
   durationMs: 3000,
   *workload() {},
@@ -19,7 +19,7 @@ const calm: Scenario = {
 
 it('a member that nobody knows is not promoted, whoever is asked, whatever its id', () => {
   const answers: string[] = [];
-  const scenario: Scenario = {
+  const scenario: EtcdScenario = {
     ...calm,
     *workload(client) {
       if (client.number > 1) return;
@@ -37,7 +37,7 @@ it('a member that nobody knows is not promoted, whoever is asked, whatever its i
 
 it('a client that vanished leaves nothing: no lease, no watch', () => {
   const key = fromText('held');
-  const scenario: Scenario = {
+  const scenario: EtcdScenario = {
     ...calm,
     *workload({ number, etcd }) {
       if (number === 1) return;
@@ -55,7 +55,7 @@ it('a client that vanished leaves nothing: no lease, no watch', () => {
   };
   const run = openRun({ scenario: { ...scenario, durationMs: 6500 }, seed: '1' });
   const left = (): readonly number[] => {
-    const states = run.cluster.processes.map(({ member }) => member?.state);
+    const states = clusterOf(run).processes.map(({ member }) => member?.state);
     return states.map((state) => (state?.watches.syncedCount ?? 0) + (state?.lessor.list().length ?? 0));
   };
   run.runUntil(2_600_000_000);
@@ -78,9 +78,9 @@ it('forged messages find a member that listens to what was said to another', () 
 
 it('a member that is added at an address without a machine is missed by nobody', () => {
   let answer = '';
-  const scenario: Scenario = {
+  const scenario: EtcdScenario = {
     ...calm,
-    member: { strictReconfiguration: false },
+    machines: { etcd: etcd({ strictReconfiguration: false }) },
     *workload({ number, etcd }) {
       if (number > 1) return;
       yield* etcd.sleep(2000);

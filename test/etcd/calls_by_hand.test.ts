@@ -1,8 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { etcd, runScenario } from '../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import { type Intervention, plainer, renumbered } from '../../sim/faults/intervention.ts';
-import type { Story } from '../../sim/faults/story.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import type { EtcdScenario, EtcdNemesis } from '../../sim/services/etcd/service.ts';
+import { type Intervention } from '../../sim/faults/intervention.ts';
 import { caseOf } from '../../sim/search/candidates.ts';
 import { shrink } from '../../sim/search/shrink.ts';
 import { leftInWords } from '../../sim/search/shrunk_words.ts';
@@ -10,10 +9,12 @@ import type { RunFile } from '../../sim/trace/codec.ts';
 import { argument, statusNames } from '../../sim/trace/kinds.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { expectSameAgain, rows, troubled } from './one_trouble.ts';
+import { verbatim } from '../../sim/base/message.ts';
+import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 
 /** Nobody asks for anything but the story, which begins when the members know each other's version. */
-function quiet(told: (story: Story) => Script, change: Partial<Scenario> = {}): Scenario {
-  const begun = function* (story: Story): Script {
+function quiet(told: (story: EtcdNemesis) => Script, change: Partial<EtcdScenario> = {}): EtcdScenario {
+  const begun = function* (story: EtcdNemesis): Script {
     yield* story.sleep(500);
     yield* told(story);
   };
@@ -54,9 +55,9 @@ describe('what clients are asked for by hand', () => {
       'c1 {"words":"range a..b","kind":"range","key":"a","rangeEnd":"b"} ok {"words":"no such key","count":0}',
     ]);
     expect(file.info.verdict.passed).toBe(true);
-    expect(file.info.verdict.checks.find(({ name }) => name === 'linearizability')?.detail).toMatch(
-      /^5 oper/,
-    );
+    expect(
+      file.info.verdict.checks.find(({ id }) => id === 'history/linearizability')?.detail?.message,
+    ).toMatch(/^5 oper/);
     expect(file.info.interventions.map(({ kind }) => kind)).toEqual(Array.from({ length: 6 }, () => 'call'));
     expectSameAgain(scenario, file);
   });
@@ -90,13 +91,13 @@ describe('what clients are asked for by hand', () => {
       { durationMs: 5000 },
     );
     const { info } = runScenario({ scenario, seed: '1', bugs: ['local-reads'] });
-    expect(info.verdict.violations.map(({ check }) => check)).toContain('linearizability');
+    expect(info.verdict.violations.map(({ id }) => id)).toContain('history/linearizability');
     expect(runScenario({ scenario, seed: '1' }).info.verdict.violations).toEqual([]);
   });
 });
 
 describe('a lease that a client is asked for', () => {
-  const keeping = (kept: boolean): Scenario =>
+  const keeping = (kept: boolean): EtcdScenario =>
     quiet(
       function* (story) {
         story.call(1, { kind: 'grant', lease: 7, ttlSeconds: 2, keep: kept });
@@ -162,9 +163,9 @@ describe('a watch that a client is asked for', () => {
     );
     expect(heard.some((text) => text.startsWith('1 ') && text.includes('put job/2 = y'))).toBe(true);
     expect(heard.some((text) => text.startsWith('2 ') && text.includes('put job/2 = y'))).toBe(true);
-    expect(
-      file.info.verdict.checks.some(({ name, status }) => /watch/.test(name) && status === 'passed'),
-    ).toBe(true);
+    expect(file.info.verdict.checks.some(({ id, status }) => /watch/.test(id) && status === 'passed')).toBe(
+      true,
+    );
     expect(file.info.verdict.violations).toEqual([]);
     expectSameAgain(scenario, file);
   });
@@ -175,10 +176,9 @@ describe('what was asked by hand', () => {
 
   it('is left out by the shrinker when nothing depends on it', () => {
     const broken = {
-      name: 'a promise',
+      id: 'a promise',
       guarantee: 'A promise that nobody keeps.',
-      detail: '',
-      violations: [{ sentence: 'it is broken', atNs: 0 }],
+      violations: [{ ...verbatim('it is broken'), atNs: 0 }],
     };
     const scenario = quiet(
       function* (story) {
@@ -186,10 +186,10 @@ describe('what was asked by hand', () => {
         story.call(2, { kind: 'watch', key: 'a' });
         yield* story.sleep(10);
       },
-      { durationMs: 2000, judge: () => [broken] },
+      { durationMs: 2000, check: () => [broken] },
     );
     let tries = 40;
-    const shrunk = shrink(etcd, { scenario, seed: '1' }, { goOn: () => tries-- > 0 });
+    const shrunk = shrink({ scenario, seed: '1' }, { goOn: () => tries-- > 0 });
     expect(shrunk.after.interventions).toEqual([]);
   });
 
@@ -198,11 +198,11 @@ describe('what was asked by hand', () => {
       [1, 1],
       [3, 2],
     ]);
-    expect(renumbered([via], numbers)).toEqual([
+    expect(builtInFaults.renumbered([via], numbers)).toEqual([
       { atNs: 9, kind: 'call', client: 2, request: { kind: 'get', key: 'a', via: 2 } },
     ]);
     expect(
-      renumbered(
+      builtInFaults.renumbered(
         [via],
         new Map([
           [1, 1],
@@ -210,9 +210,13 @@ describe('what was asked by hand', () => {
         ]),
       ),
     ).toEqual([]);
-    expect(renumbered([via], numbers, new Map([[1, 1]]))).toEqual([]);
+    expect(builtInFaults.renumbered([via], numbers, new Map([[1, 1]]))).toEqual([]);
     expect(
-      plainer({ kind: 'call', client: 1, request: { kind: 'get', key: 'a', serializable: true, via: 2 } }),
+      builtInFaults.shrinkCandidates({
+        kind: 'call',
+        client: 1,
+        request: { kind: 'get', key: 'a', serializable: true, via: 2 },
+      }),
     ).toEqual([
       { kind: 'call', client: 1, request: { kind: 'get', key: 'a', serializable: true } },
       { kind: 'call', client: 1, request: { kind: 'get', key: 'a', via: 2 } },

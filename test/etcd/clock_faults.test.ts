@@ -1,11 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
-import { openRun } from '../../sim/services/etcd/run.ts';
+import { openRun } from '../../sim/run/run.ts';
 import { messageTypeNames } from '../../core/raft/message_names.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { argument } from '../../sim/trace/kinds.ts';
 import { epochNs } from '../../sim/world/time.ts';
 import { kindsOf, passed, rows, timeOf, troubled } from './one_trouble.ts';
+import { clusterOf } from '../../sim/services/etcd/service.ts';
 
 const second = 1_000_000_000;
 
@@ -80,7 +81,7 @@ describe('a clock', () => {
     });
     const run = openRun({ scenario: stepped, seed: '1' });
     run.runUntil(2 * second);
-    const seen = run.cluster.processes.map(({ clock }) => [clock.nowNs(), clock.wallNs() - epochNs]);
+    const seen = clusterOf(run).processes.map(({ clock }) => [clock.nowNs(), clock.wallNs() - epochNs]);
     expect(seen).toEqual([
       [2 * second, BigInt(3602 * second)],
       [2 * second, BigInt(-3 * second)],
@@ -99,7 +100,7 @@ describe('a clock', () => {
     });
     const run = openRun({ scenario: suspended, seed: '1' });
     run.runUntil(2.5 * second);
-    const shown = run.cluster.processes.map(({ clock }) => clock.nowNs());
+    const shown = clusterOf(run).processes.map(({ clock }) => clock.nowNs());
     expect(shown).toEqual([2 * second, 2.5 * second, 2.5 * second]);
     expect(kindsOf(run.close())).toEqual(['pause', 'clockFreeze', 'clockThaw', 'resume']);
   });

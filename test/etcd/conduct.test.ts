@@ -37,13 +37,18 @@ import { MvccStore } from '../../core/store/mvcc/store.ts';
 import { RangeTree } from '../../core/store/watch/watchable_store.ts';
 import { WatchStream } from '../../core/store/watch/watch_stream.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
-import { Attempts, BookedTokens } from '../../sim/services/etcd/answers.ts';
-import { type OpenRun, openRun, runScenario } from '../../sim/services/etcd/run.ts';
-import { finale } from '../../sim/services/etcd/finale.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import type { Story } from '../../sim/faults/story.ts';
+import { Attempts, BookedTokens } from '../../sim/services/etcd/response_invariants.ts';
+import { openRun, runScenario, type Run } from '../../sim/run/run.ts';
+import {
+  clusterOf,
+  etcd,
+  type EtcdNemesis,
+  type EtcdOptions,
+  type EtcdScenario,
+} from '../../sim/services/etcd/service.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { troubled } from './one_trouble.ts';
+import type { Workload } from '../../sim/services/etcd/scenario.ts';
 
 const calm = troubled(
   function* () {
@@ -53,16 +58,18 @@ const calm = troubled(
 );
 
 /** A follower's commit index is made to look as if it stood still, from 2 s on. */
-function standingStill(meanwhile: (run: OpenRun, member: number) => void): readonly string[] {
+function standingStill(meanwhile: (run: Run, member: number) => void): readonly string[] {
   const run = openRun({ scenario: calm, seed: '1' });
   run.runUntil(2 * nsPerSecond);
-  const { cluster } = run;
+  const cluster = clusterOf(run);
   const follower = cluster.processes.find(({ member }) => member?.role === 'follower');
   if (!follower?.member) throw new Error('nobody follows');
   Object.defineProperty(follower.member, 'commitIndex', { value: follower.member.commitIndex });
   meanwhile(run, follower.number);
   run.runUntil(13 * nsPerSecond);
-  return cluster.violations.filter(({ invariant }) => invariant === 'duties').map(({ sentence }) => sentence);
+  return cluster.violations
+    .filter(({ invariant }) => invariant === 'duties')
+    .map(({ description }) => description.message);
 }
 
 describe('a member that does not get on', () => {
@@ -73,8 +80,8 @@ describe('a member that does not get on', () => {
   });
 
   it('is excused by what stands in its way, for as long as that does', () => {
-    const stall = ({ cluster }: OpenRun, member: number): unknown =>
-      cluster.intervene({ kind: 'diskStall', member });
+    const stall = ({ injector }: Run, member: number): unknown =>
+      injector.apply({ kind: 'diskStall', member });
     expect(standingStill(stall)).toEqual([]);
   });
 });
@@ -82,14 +89,14 @@ describe('a member that does not get on', () => {
 it('a leader without a quorum need not step down as long as old answers come once more', () => {
   const run = openRun({ scenario: calm, seed: '1' });
   run.runUntil(2 * nsPerSecond);
-  const { cluster } = run;
+  const cluster = clusterOf(run);
   const leader = cluster.leader();
   const others = cluster.members.filter((member) => member !== leader);
-  for (const member of others) cluster.intervene({ kind: 'pause', member });
+  for (const member of others) cluster.injector.apply({ kind: 'pause', member });
   for (let ms = 2500; ms < 7000; ms += 500) {
     run.runUntil(ms * nsPerMs);
     for (const from of others)
-      cluster.intervene({
+      cluster.injector.apply({
         kind: 'forge',
         from,
         to: leader,
@@ -104,14 +111,17 @@ it('a leader without a quorum need not step down as long as old answers come onc
 });
 
 it('a watch that falls silent is told at the end', () => {
-  const run = openRun({ scenario: calm, seed: '1' });
-  const { cluster } = run;
+  const run = openRun({ scenario: calm, seed: '1', durationMs: 2000 });
+  const cluster = clusterOf(run);
   const [client] = cluster.clients;
-  cluster.intervene({ kind: 'call', client: 1, request: { kind: 'watch', key: '', prefix: true } });
+  cluster.injector.apply({ kind: 'call', client: 1, request: { kind: 'watch', key: '', prefix: true } });
   run.runUntil(2 * nsPerSecond);
   // What comes on its streams is lost from now on, and no connection ends.
   Object.defineProperty(client, 'frame', { value: () => undefined });
-  expect(finale(cluster).diverged).toMatch(/^watch 1 of c1 fell silent: it never heard of revision \d+$/);
+  const { violations } = run.close().info.verdict;
+  expect(violations.find(({ id }) => id === 'etcd/convergence')?.message).toMatch(
+    /^watch 1 of c1 fell silent: it never heard of revision \d+$/,
+  );
 });
 
 describe('a mistake that has done no harm yet', () => {
@@ -124,18 +134,25 @@ describe('a mistake that has done no harm yet', () => {
     'refuse' | 'route' | 'refusedForSpace',
     () => unknown
   >;
-  const writer: Scenario['workload'] = function* (client) {
+  const writer: Workload = function* (client) {
     for (;;) {
       yield* client.put('a', 'b');
       yield* client.sleep(150);
     }
   };
 
+  const oneMember = (options: EtcdOptions = {}) => ({ etcd: etcd({ members: 1, ...options }) });
+
   /** What is found within so many seconds, in a cluster of one with one client unless it says otherwise. */
-  function found(seconds: number, change: Partial<Scenario>): string {
-    const run = openRun({ scenario: { ...calm, members: 1, workload: writer, ...change }, seed: '1' });
+  function found(seconds: number, change: Partial<EtcdScenario>): string {
+    const run = openRun({
+      scenario: { ...calm, machines: oneMember(), workload: writer, ...change },
+      seed: '1',
+    });
     run.runUntil(seconds * nsPerSecond);
-    return run.cluster.violations.map(({ invariant, sentence }) => `${invariant}: ${sentence}`).join('\n');
+    return clusterOf(run)
+      .violations.map(({ invariant, description }) => `${invariant}: ${description.message}`)
+      .join('\n');
   }
 
   it('a start that does not wait for the sync of its log', () => {
@@ -149,7 +166,9 @@ describe('a mistake that has done no harm yet', () => {
 
   it('a snapshot of which the log has no record', () => {
     vi.spyOn(Wal.prototype, 'saveSnapshot').mockImplementation(nothing);
-    expect(found(3, { member: { snapshotCount: 3 } })).toMatch(/^bootableDisk: n1 .* start from entry 0/);
+    expect(found(3, { machines: oneMember({ snapshotCount: 3 }) })).toMatch(
+      /^bootableDisk: n1 .* start from entry 0/,
+    );
   });
 
   it('a clean stop that does not wait for the backend', () => {
@@ -217,7 +236,7 @@ describe('a mistake that has done no harm yet', () => {
   it('no commit of the backend, and no snapshot', () => {
     vi.spyOn(Backend.prototype, 'onInterval').mockImplementation(nothing);
     vi.spyOn(SnapshotMaker.prototype, 'isDue').mockReturnValue(false);
-    const sentences = found(9, { member: { snapshotCount: 3 } });
+    const sentences = found(9, { machines: oneMember({ snapshotCount: 3 }) });
     expect(sentences).toMatch(/housekeeping: for 4.1 s n1 keeps changes from its backend's file/);
     expect(sentences).toMatch(/housekeeping: for 4 s n1 is more than 3 entries past its snapshot/);
   });
@@ -225,17 +244,17 @@ describe('a mistake that has done no harm yet', () => {
   it('old files that stay', () => {
     const kept = { walSegmentBytes: 300, walFilesKept: 1, snapshotFilesKept: 1, purgeIntervalMs: 100 };
     const member = { ...kept, snapshotCount: 5 };
-    expect(found(9, { member })).toBe('');
+    expect(found(9, { machines: oneMember(member) })).toBe('');
     vi.spyOn(Wal.prototype, 'purge').mockReturnValue(0);
     vi.spyOn(Snapshotter.prototype, 'purge').mockReturnValue([]);
-    const sentences = found(9, { member });
+    const sentences = found(9, { machines: oneMember(member) });
     expect(sentences).toMatch(/housekeeping: .* keeps the log file/);
     expect(sentences).toMatch(/housekeeping: .* keeps the snapshot/);
   });
 
   it('a log that is not cut after a snapshot', () => {
     vi.spyOn(MemoryStorage.prototype, 'compact').mockImplementation(nothing as never);
-    expect(found(3, { member: { snapshotCount: 5, catchUpEntries: 2 } })).toMatch(
+    expect(found(3, { machines: oneMember({ snapshotCount: 5, catchUpEntries: 2 }) })).toMatch(
       /^housekeeping: n1 keeps entry \d+ in memory after its snapshot/,
     );
   });
@@ -246,7 +265,7 @@ describe('a mistake that has done no harm yet', () => {
   });
 
   describe('of a client', () => {
-    const workload: Scenario['workload'] = function* (client) {
+    const workload: Workload = function* (client) {
       const watch = yield* client.etcd.watch({ key: fromText('a') });
       for (;;) {
         yield* client.put('a', 'b');
@@ -269,7 +288,7 @@ describe('a mistake that has done no harm yet', () => {
   });
 
   it('a request for progress that gets no answer', () => {
-    const workload: Scenario['workload'] = function* (client) {
+    const workload: Workload = function* (client) {
       yield* client.put('a', 'b');
       yield* client.sleep(2500);
       const watch = yield* client.etcd.watch({ key: fromText('a') });
@@ -287,7 +306,7 @@ describe('a mistake that has done no harm yet', () => {
     expect(found(1, {})).toMatch(/^neededRefusals: n1 refuses a put with ".* for learner", which is not so/);
   });
 
-  const asking = (...all: ClientRequest[]): Partial<Scenario> => ({
+  const asking = (...all: ClientRequest[]): Partial<EtcdScenario> => ({
     *workload(client) {
       yield* client.sleep(2500);
       for (const request of all) yield* client.etcd.call(request);
@@ -308,16 +327,19 @@ describe('a mistake that has done no harm yet', () => {
   it('a leader that compacts by itself does not fill its log while it is corrupt', () => {
     const alarm = { kind: 'alarm', alarm: { action: 'ACTIVATE', memberID: 1n, alarm: 'CORRUPT' } } as const;
     const member = { autoCompaction: { mode: 'periodic', ms: 200 } } as const;
-    const run = openRun({ scenario: { ...calm, members: 1, member, ...asking(put, alarm) }, seed: '1' });
+    const run = openRun({
+      scenario: { ...calm, machines: oneMember(member), ...asking(put, alarm) },
+      seed: '1',
+    });
     const [early, late] = [3, 4].map((seconds) => {
       run.runUntil(seconds * nsPerSecond);
-      return run.cluster.processes[0]?.member?.commitIndex;
+      return clusterOf(run).processes[0]?.member?.commitIndex;
     });
     expect(late).toBe(early);
   });
 
   it('a write that does not fit, and is taken', () => {
-    const full = { ...asking(put), member: { quotaBytes: 1 } };
+    const full = { ...asking(put), machines: oneMember({ quotaBytes: 1 }) };
     expect(found(3, full)).toBe('');
     vi.spyOn(requests, 'refusedForSpace').mockReturnValue(false);
     expect(found(3, full)).toMatch(
@@ -340,7 +362,11 @@ describe('a mistake that has done no harm yet', () => {
   });
 
   it('a request that is forgotten, though much is wrong', () => {
-    const lossy = { ...asking(put), links: { lossPer10k: 1 }, member: { requestTimeoutMs: 500 } };
+    const lossy = {
+      ...asking(put),
+      links: { lossPer10k: 1 },
+      machines: oneMember({ requestTimeoutMs: 500 }),
+    };
     vi.spyOn(requests, 'route').mockImplementation(nothing);
     expect(found(4, lossy)).toMatch(
       /^duties: for 0.5 s n1 leaves call \d+ unanswered, and its time is over$/,
@@ -359,7 +385,7 @@ describe('a mistake that has done no harm yet', () => {
   });
 
   describe('of a client whose member is down for a while', () => {
-    const bounced: Partial<Scenario> = {
+    const bounced: Partial<EtcdScenario> = {
       *nemesis(story) {
         yield* story.sleep(3000);
         story.stop(1);
@@ -387,7 +413,7 @@ describe('a mistake that has done no harm yet', () => {
   });
 
   it('a client that asks again for a watch that is over', () => {
-    const late: Partial<Scenario> = {
+    const late: Partial<EtcdScenario> = {
       *nemesis(story) {
         yield* story.sleep(3500);
         story.stop(1);
@@ -410,8 +436,8 @@ describe('a mistake that has done no harm yet', () => {
   });
 
   it('a leader that drops a change of the members for nothing', () => {
-    const adding: Partial<Scenario> = {
-      spares: 1,
+    const adding: Partial<EtcdScenario> = {
+      machines: oneMember({ spares: 1 }),
       *nemesis(story) {
         yield* story.sleep(3000);
         story.ask('addLearner', 2, 1);
@@ -425,8 +451,8 @@ describe('a mistake that has done no harm yet', () => {
   });
 
   it('a deposed leader that goes on measuring leases', () => {
-    const handedOver: Partial<Scenario> = {
-      members: 3,
+    const handedOver: Partial<EtcdScenario> = {
+      machines: { etcd: etcd({ members: 3 }) },
       *nemesis(story) {
         const leader = yield* story.untilLeader();
         yield* story.sleep(500);
@@ -469,7 +495,7 @@ describe('a mistake that has done no harm yet', () => {
   });
 
   it('a copy of the backend that lacks what a compaction has left, and a compaction that is forgotten', () => {
-    const compacting: Partial<Scenario> = {
+    const compacting: Partial<EtcdScenario> = {
       *workload(client) {
         yield* client.sleep(2500);
         for (const value of 'abc') yield* client.put('a', value);
@@ -484,7 +510,7 @@ describe('a mistake that has done no harm yet', () => {
   });
 
   it('a client that keeps a lease, and does not renew it', () => {
-    const workload: Scenario['workload'] = function* ({ etcd }) {
+    const workload: Workload = function* ({ etcd }) {
       yield* etcd.sleep(3000);
       yield* etcd.call({ kind: 'lease_grant', lease_grant: { ID: 7n, TTL: 3 } });
       yield* etcd.keepAlive(7n, 3);
@@ -498,8 +524,8 @@ describe('a mistake that has done no harm yet', () => {
   });
 
   it('a watch that has asked for progress, and is told of none', () => {
-    const idle: Partial<Scenario> = {
-      knobs: { watchProgressIntervalMs: 500 },
+    const idle: Partial<EtcdScenario> = {
+      machines: oneMember({ knobs: { watchProgressIntervalMs: 500 } }),
       *workload({ etcd }) {
         yield* etcd.sleep(2500);
         yield* etcd.watch({ key: fromText('a'), progress_notify: true });
@@ -519,15 +545,17 @@ describe('a mistake that has done no harm yet', () => {
     vi.spyOn(Running.prototype, 'send').mockImplementation(function (this: Running, message) {
       if (message.type !== type || this.ports.clock.nowNs() < 2.5 * nsPerSecond) send.call(this, message);
     });
-    expect(found(4, { members: 3 })).toMatch(sentence);
+    expect(found(4, { machines: { etcd: etcd({ members: 3 }) } })).toMatch(sentence);
   });
 
   it('a door that would refuse what peers really say', () => {
     vi.spyOn(Member.prototype, 'untruthOf').mockReturnValue('it is too good');
     const run = openRun({ scenario: calm, seed: '1' });
-    Object.assign(run.cluster.world, { wireMode: true });
+    Object.assign(clusterOf(run).world, { wireMode: true });
     run.runUntil(2 * nsPerSecond);
-    expect(run.cluster.violations[0]?.sentence).toMatch(/^n\d refuses a Msg\w+ with "it is too good"/);
+    expect(clusterOf(run).violations[0]?.description.message).toMatch(
+      /^n\d refuses a Msg\w+ with "it is too good"/,
+    );
   });
 
   it('a transfer of the lead that is not begun', () => {
@@ -535,9 +563,9 @@ describe('a mistake that has done no harm yet', () => {
       yield* story.sleep(1000);
       story.ask('moveLeader', story.followers()[0] ?? 0, story.leader());
     });
-    expect(found(5, { members: 3, nemesis })).toBe('');
+    expect(found(5, { machines: { etcd: etcd({ members: 3 }) }, nemesis })).toBe('');
     vi.spyOn(RawNode.prototype, 'transferLeader').mockImplementation(nothing as never);
-    expect(found(5, { members: 3, nemesis })).toMatch(
+    expect(found(5, { machines: { etcd: etcd({ members: 3 }) }, nemesis })).toMatch(
       /^duties: n\d is to hand over to n\d, and does not begin$/,
     );
   });
@@ -548,7 +576,9 @@ describe('a mistake that has done no harm yet', () => {
       if (this.role === 'follower' && this.leader !== 0) this.raft.electionElapsed += 20;
       tick.call(this);
     });
-    expect(found(3, { members: 3 })).toMatch(/^leaderStays: n\d stands for election \d+ ms after it heard/);
+    expect(found(3, { machines: { etcd: etcd({ members: 3 }) } })).toMatch(
+      /^leaderStays: n\d stands for election \d+ ms after it heard/,
+    );
   });
 
   it('a heap of leases that is out of order', () => {
@@ -574,7 +604,7 @@ describe('a mistake that has done no harm yet', () => {
     vi.spyOn(SnapshotMaker.prototype, 'begin').mockImplementation(function (this: unknown, state, backend) {
       begin.call(this, { ...state, confState: { ...state.confState, learners: [nodeId(2)] } }, backend);
     });
-    expect(found(3, { member: { snapshotCount: 3 } })).toMatch(
+    expect(found(3, { machines: oneMember({ snapshotCount: 3 }) })).toMatch(
       /^oneMembership: as of entry \d+ n1 knows the members n1, .*learner/,
     );
   });
@@ -584,21 +614,22 @@ describe('a mistake that has done no harm yet', () => {
     vi.spyOn(Wal.prototype, 'step').mockImplementation(function (this: Wal, submit) {
       if (!String(submit).includes('sync(making')) step.call(this, submit);
     });
-    expect(found(3, { member: { walSegmentBytes: 300 } })).toMatch(
+    expect(found(3, { machines: oneMember({ walSegmentBytes: 300 }) })).toMatch(
       /^bootableDisk: n1 gives .*wal its name before/,
     );
   });
 
   it('followers that never hear of each other', () => {
-    expect(found(8, { members: 3 })).toBe('');
+    expect(found(8, { machines: { etcd: etcd({ members: 3 }) } })).toBe('');
     vi.spyOn(PeerLinks.prototype, 'due').mockReturnValue([]);
-    expect(found(8, { members: 3 })).toMatch(/^duties: for 1 s n\d hears nothing of n\d, and all is well/);
+    expect(found(8, { machines: { etcd: etcd({ members: 3 }) } })).toMatch(
+      /^duties: for 1 s n\d hears nothing of n\d, and all is well/,
+    );
   });
 
   describe('in a change of the members', () => {
-    const changing = (change: (story: Story, leader: number) => Script): Partial<Scenario> => ({
-      members: 3,
-      spares: 1,
+    const changing = (change: (story: EtcdNemesis, leader: number) => Script): Partial<EtcdScenario> => ({
+      machines: { etcd: etcd({ members: 3, spares: 1 }) },
       *nemesis(story) {
         yield* story.sleep(9000);
         yield* change(story, story.leader());
@@ -642,7 +673,7 @@ describe('a mistake that has done no harm yet', () => {
     });
 
     it('is none if a voter has no machine', () => {
-      const workload: Scenario['workload'] = function* ({ etcd }) {
+      const workload: Workload = function* ({ etcd }) {
         for (const host of ['a', 'b']) {
           yield* etcd.sleep(9000);
           yield* etcd.call({
@@ -651,7 +682,7 @@ describe('a mistake that has done no harm yet', () => {
           });
         }
       };
-      expect(found(19, { members: 3, workload })).toBe('');
+      expect(found(19, { machines: { etcd: etcd({ members: 3 }) }, workload })).toBe('');
     });
 
     it('the promotion of a learner without entries is taken', () => {
@@ -670,14 +701,14 @@ describe('a mistake that has done no harm yet', () => {
 
   it('a half-made file that a start leaves lying', () => {
     const leftBy = (): string => {
-      const run = openRun({ scenario: { ...calm, members: 1, workload: writer }, seed: '1' });
-      const { cluster } = run;
+      const run = openRun({ scenario: { ...calm, machines: oneMember(), workload: writer }, seed: '1' });
+      const cluster = clusterOf(run);
       run.runUntil(nsPerSecond);
       cluster.processes[0]?.disk.write('member/snap/db.tmp', 0, Uint8Array.of(1));
-      cluster.intervene({ kind: 'crash', member: 1, mode: 'keep' });
-      cluster.intervene({ kind: 'restart', member: 1 });
+      cluster.injector.apply({ kind: 'crash', member: 1, mode: 'keep' });
+      cluster.injector.apply({ kind: 'restart', member: 1 });
       run.runUntil(9 * nsPerSecond);
-      return cluster.violations.map(({ sentence }) => sentence).join();
+      return cluster.violations.map(({ description }) => description.message).join();
     };
     expect(leftBy()).toBe('');
     vi.spyOn(SnapDbs.prototype, 'removeOrphans').mockReturnValue(0);
@@ -685,13 +716,13 @@ describe('a mistake that has done no harm yet', () => {
   });
 
   it('a leader that compares nobody’s data with its own', () => {
-    const comparing = { members: 3, member: { corruptCheckMs: 1000 } };
+    const comparing = { machines: { etcd: etcd({ members: 3, corruptCheckMs: 1000 }) } };
     expect(found(9, comparing)).toBe('');
     vi.spyOn(Corruption.prototype, 'onTimer').mockImplementation(nothing);
     expect(found(9, comparing)).toMatch(/^housekeeping: for 5 s n\d has not compared its data/);
   });
 
-  const watching = (options: WatchOptions): Partial<Scenario> => ({
+  const watching = (options: WatchOptions): Partial<EtcdScenario> => ({
     *workload(client) {
       yield* client.sleep(2500);
       for (let i = 0; i < 3; i++) yield* client.put('a', 'b'.repeat(80));
@@ -702,7 +733,7 @@ describe('a mistake that has done no harm yet', () => {
 
   it('an answer to a watch that is not split', () => {
     const large = watching({ key: fromText('a'), start_revision: 1, fragment: true });
-    const small = { ...large, member: { watchResponseBytesMax: 100 } };
+    const small = { ...large, machines: oneMember({ watchResponseBytesMax: 100 }) };
     expect(found(4, small)).toBe('');
     const { request } = MemberWatches.prototype as {
       request: (this: unknown, id: number, it: WatchRequest) => void;
@@ -727,8 +758,8 @@ describe('a mistake that has done no harm yet', () => {
   });
 
   it('a watch that is taken before the cluster has a version', () => {
-    const early: Partial<Scenario> = {
-      members: 3,
+    const early: Partial<EtcdScenario> = {
+      machines: { etcd: etcd({ members: 3 }) },
       *workload({ etcd }) {
         yield* etcd.watch({ key: fromText('a') });
         yield* etcd.sleep(5000);
@@ -740,9 +771,16 @@ describe('a mistake that has done no harm yet', () => {
   });
 
   it('a compaction that a snapshot has ended is answered at once', () => {
-    const overtaken: Partial<Scenario> = {
-      members: 3,
-      member: { snapshotCount: 10, catchUpEntries: 1, compactionPauseMs: 5000, requestTimeoutMs: 2500 },
+    const overtaken: Partial<EtcdScenario> = {
+      machines: {
+        etcd: etcd({
+          members: 3,
+          snapshotCount: 10,
+          catchUpEntries: 1,
+          compactionPauseMs: 5000,
+          requestTimeoutMs: 2500,
+        }),
+      },
       *nemesis(story) {
         yield* story.sleep(3000);
         if (story.leader() === 1) story.ask('moveLeader', 2, 1);
@@ -769,7 +807,7 @@ describe('a mistake that has done no harm yet', () => {
   it('a token that outlives its user', () => {
     const [name, password] = [fromText('root'), fromText('secret')];
     const other = fromText('u');
-    const workload: Scenario['workload'] = function* (client) {
+    const workload: Workload = function* (client) {
       const { etcd } = client;
       yield* client.sleep(2500);
       for (const each of [name, other])
@@ -786,7 +824,7 @@ describe('a mistake that has done no harm yet', () => {
 
   it('tokens that anybody can guess', () => {
     const name = fromText('root');
-    const workload: Scenario['workload'] = function* ({ etcd }) {
+    const workload: Workload = function* ({ etcd }) {
       yield* etcd.sleep(2500);
       yield* etcd.call({ kind: 'user_add', user_add: { name, password: name } });
       yield* etcd.call({ kind: 'user_grant_role', user_grant_role: { user: name, role: name } });
@@ -805,7 +843,7 @@ describe('a mistake that has done no harm yet', () => {
       ByteString,
       ByteString,
     ];
-    const workload: Scenario['workload'] = function* (client) {
+    const workload: Workload = function* (client) {
       const { etcd } = client;
       yield* client.sleep(2500);
       for (const name of [root, user])
@@ -831,9 +869,11 @@ describe('a mistake that has done no harm yet', () => {
 
   it('pages that are never used again', () => {
     vi.spyOn(Freelist.prototype, 'release').mockImplementation(nothing);
-    const { violations } = runScenario({ scenario: { ...calm, members: 1, durationMs: 4000 }, seed: '1' })
-      .info.verdict;
-    expect(violations[0]?.sentence).toContain('pages that nobody reads are not used again');
+    const { violations } = runScenario({
+      scenario: { ...calm, machines: oneMember(), durationMs: 4000 },
+      seed: '1',
+    }).info.verdict;
+    expect(violations[0]?.message).toContain('pages that nobody reads are not used again');
   });
 
   it('a member that never says its name', () => {
@@ -842,7 +882,7 @@ describe('a mistake that has done no harm yet', () => {
   });
 
   it('a removal that is taken, though it leaves no quorum of those that have run', () => {
-    const workload: Scenario['workload'] = function* (client) {
+    const workload: Workload = function* (client) {
       yield* client.sleep(2500);
       yield* client.etcd.call({ kind: 'member_remove', member_remove: { ID: 1n } });
     };
@@ -902,19 +942,24 @@ describe('a call, by its attempts', () => {
   }
 
   it('is sent again only where that can do no harm', () => {
-    expect(refused(put, errors.timeout).onSent(requestId(2))).toMatch(/may have had its effect/);
+    expect(
+      refused(put, errors.timeout).onSent(requestId(2))?.({ client: 'c1', operation: 1 }).messageId,
+    ).toBe('client/unsafe-retry');
     expect(refused(put, errors.noLeader).onSent(requestId(2))).toBe(null);
     expect(refused(get, errors.timeout).onSent(requestId(2))).toBe(null);
   });
 
   it.each([
     [put, errors.timeout, 'unknown', null],
-    [put, errors.timeout, 'fail', 'it is said to have failed, and may have had its effect'],
+    [put, errors.timeout, 'fail', 'client/false-failure'],
     [put, errors.leaseNotFound, 'fail', null],
-    [put, errors.noLeader, 'fail', 'it is given up, and there was time to ask another member'],
-    [get, errors.timeout, 'unknown', 'it is said to be open, and has had no effect'],
+    [put, errors.noLeader, 'fail', 'client/gave-up-early'],
+    [get, errors.timeout, 'unknown', 'client/false-unknown'],
   ] as const)('is given up as what it is: %#', (request, error, status, wrong) => {
-    expect(refused(request, error).onGivenUp(status, nsPerSecond, -Infinity)).toBe(wrong);
+    expect(
+      refused(request, error).onGivenUp(status, nsPerSecond, -Infinity)?.({ client: 'c1', operation: 1 })
+        .messageId ?? null,
+    ).toBe(wrong);
   });
 
   it('need not go on if it is for one member, or waits for a token', () => {

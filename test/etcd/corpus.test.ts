@@ -1,8 +1,9 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, expect, it } from 'vitest';
 import { allStories } from '../../scenarios/catalogue.ts';
-import { isOwnSystem, runScenario } from '../../scenarios/any_run.ts';
+import { runScenario } from '../../sim/run/run.ts';
 import { isThorough } from '../runs.ts';
+import type { CompleteScenario } from '../../sim/run/scenario.ts';
 
 /**
  * Pinned digests. A change that moves them must mean to: rewrite the file with DETCD_UPDATE=1 and say why in the commit. They also
@@ -18,10 +19,10 @@ const scenarios = allStories.filter(
   ({ name }, position) => isWhole || position % 8 === 0 || !(name in pinned),
 );
 /** Other systems' stories need the time of a whole failover. */
-const short = (scenario: object) => ({
+const short = ({ machines }: CompleteScenario) => ({
   members: 3,
   clients: 3,
-  durationMs: isOwnSystem(scenario) ? 15_000 : 6000,
+  durationMs: 'etcd' in machines ? 6000 : 15_000,
 });
 
 it.for(scenarios)('$name passes, with its pinned digests', (scenario, { skip }) => {

@@ -1,7 +1,10 @@
 import * as fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { runs } from '../runs.ts';
 import { crashEveryMemberAt, crashPlans } from './crash_anywhere.ts';
+import { openCluster } from './open_cluster.ts';
+import { nsPerSecond } from '../../core/limits.ts';
+import { SnapshotMaker } from '../../core/server/snapshots.ts';
 
 describe('killing every member at any event', () => {
   it('and restarting loses no acknowledged write, as long as fsync is honest', () => {
@@ -14,8 +17,15 @@ describe('killing every member at any event', () => {
   });
 
   it('a snapshot counts, too, if only the backend had told the member that its entries are committed', () => {
-    const modes = ['keep', 'keep', 'drop'] as const;
-    const plan = { seed: 455645, members: 3, events: [186, 0], modes, snapshotCount: 10, cutsOffLast: true };
-    expect(crashEveryMemberAt(plan)).toEqual([]);
+    const { cluster, run } = openCluster({ seed: '1', clients: 1, snapshotCount: 1 });
+    const isDue = vi.spyOn(SnapshotMaker.prototype, 'isDue').mockReturnValue(false);
+    onTestFinished(() => isDue.mockRestore());
+    // In an idle cluster the backend is synced with the last entry, but the log's newest commit index is not.
+    cluster.run(4 * nsPerSecond);
+    for (const member of cluster.members) cluster.injector.apply({ kind: 'crash', member, mode: 'drop' });
+    // So each member takes its first snapshot during the restart, beyond the commit index in its log.
+    isDue.mockRestore();
+    for (const member of cluster.members) cluster.injector.apply({ kind: 'restart', member });
+    expect(run.close().info.verdict).toMatchObject({ passed: true, violations: [] });
   });
 });

@@ -1,11 +1,8 @@
 import * as fc from 'fast-check';
 import { nsPerMs } from '../../core/limits.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
-import { Cluster } from '../../sim/services/etcd/cluster.ts';
-import { finale } from '../../sim/services/etcd/finale.ts';
-import { judge } from '../../sim/services/etcd/run.ts';
 import type { CrashMode } from '../../sim/world/disk/faults.ts';
-import { defaultLinks } from '../../sim/world/network.ts';
+import { openCluster } from './open_cluster.ts';
 
 export interface CrashPlan {
   readonly seed: number;
@@ -33,38 +30,34 @@ export const crashPlans = fc.record<CrashPlan>({
 
 /** Runs under load, kills every member at the planned events, and returns the violations in words. */
 export function crashEveryMemberAt(plan: CrashPlan): string[] {
-  const clients = 3;
-  const cluster = new Cluster({
+  const { cluster, run } = openCluster({
     seed: String(plan.seed),
     members: plan.members,
-    clients,
-    links: defaultLinks,
-    bugs: new Set(),
-    member: { snapshotCount: plan.snapshotCount, catchUpEntries: Math.min(5, plan.snapshotCount - 1) },
+    clients: 3,
+    workload: registers({ ...mixedRegisters, pauseMeanMs: 5 }),
+    snapshotCount: plan.snapshotCount,
+    catchUpEntries: Math.min(5, plan.snapshotCount - 1),
   });
   const { scheduler } = cluster.world;
-  cluster.bootAll();
-  const workload = registers({ ...mixedRegisters, pauseMeanMs: 5 });
-  for (const client of cluster.clients) client.start(workload(client.workloadClient));
   const last = [plan.members];
   const others = cluster.members.slice(0, -1);
   for (const events of plan.events) {
     if (plan.cutsOffLast && plan.members > 1) {
-      cluster.intervene({ kind: 'cut', from: others, to: last });
-      cluster.intervene({ kind: 'cut', from: last, to: others });
+      cluster.injector.apply({ kind: 'cut', from: others, to: last });
+      cluster.injector.apply({ kind: 'cut', from: last, to: others });
       cluster.run(scheduler.nowNs + 3000 * nsPerMs);
-      cluster.intervene({ kind: 'heal' });
+      cluster.injector.apply({ kind: 'heal' });
     }
     const until = scheduler.processed + events;
     cluster.run(Infinity, () => scheduler.processed >= until);
     cluster.members.forEach((member, i) => {
-      cluster.intervene({ kind: 'crash', member, mode: plan.modes[i % plan.modes.length] ?? 'drop' });
+      cluster.injector.apply({ kind: 'crash', member, mode: plan.modes[i % plan.modes.length] ?? 'drop' });
     });
-    for (const member of cluster.members) cluster.intervene({ kind: 'restart', member });
+    for (const member of cluster.members) cluster.injector.apply({ kind: 'restart', member });
   }
-  const { verdict } = judge(cluster, finale(cluster));
+  const { verdict } = run.close().info;
   const unknown = verdict.checks
     .filter(({ status }) => status === 'unknown')
-    .map(({ name }) => `${name}: unknown`);
-  return [...verdict.violations.map(({ check, sentence }) => `${check}: ${sentence}`), ...unknown];
+    .map(({ id }) => `${id}: unknown`);
+  return [...verdict.violations.map(({ id, message }) => `${id}: ${message}`), ...unknown];
 }

@@ -1,14 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { noBugs } from '../../core/bugs.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
-import { type RunRequest, runScenario } from '../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import { World } from '../../sim/services/etcd/world.ts';
+import { openRun, type RunRequest, runScenario } from '../../sim/run/run.ts';
+import { clusterOf, etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { decodeRunFile, encodeRunFile } from '../../sim/trace/codec.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 import { DeterminismError } from '../../sim/world/guard.ts';
-import { defaultLinks } from '../../sim/world/network.ts';
 import { isThorough } from '../runs.ts';
 
 const short = { members: 3, clients: 3, durationMs: 6000 } as const;
@@ -38,10 +35,12 @@ describe.each(tried)('$name', (scenario) => {
   });
 });
 
-const calm: Scenario = {
+const calm: EtcdScenario = {
   name: 'calm',
-  sentence: 'Nothing goes wrong.',
-  ...short,
+  description: 'Nothing goes wrong.',
+  machines: { etcd: etcd() },
+  clients: short.clients,
+  durationMs: short.durationMs,
   workload: registers(mixedRegisters),
   *nemesis() {},
   sometimes: [],
@@ -50,8 +49,7 @@ const calm: Scenario = {
 describe('a run', () => {
   it('passes through the wire codec as well as with messages passed by reference', () => {
     const seeds = Array.from({ length: 12 }, (_, seed) => String(seed));
-    const inWireMode = (seed: string): boolean =>
-      new World({ ...short, seed: `calm/${seed}`, links: defaultLinks, bugs: noBugs }).wireMode;
+    const inWireMode = (seed: string): boolean => clusterOf(openRun({ scenario: calm, seed })).world.wireMode;
     expect(seeds.some(inWireMode)).toBe(true);
     expect(seeds.every(inWireMode)).toBe(false);
     for (const seed of seeds) {
@@ -73,7 +71,7 @@ describe('a run', () => {
     ['setTimeout', () => setTimeout(() => undefined, 1)],
     ['queueMicrotask', () => queueMicrotask(() => undefined)],
   ])('refuses %s, and gives it back afterwards', (name, reach) => {
-    const scenario: Scenario = {
+    const scenario: EtcdScenario = {
       ...calm,
       *nemesis(story) {
         yield* story.sleep(10);

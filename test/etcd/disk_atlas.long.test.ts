@@ -2,37 +2,28 @@ import { describe, expect, it } from 'vitest';
 import type { BugId } from '../../core/bugs.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
-import { Cluster } from '../../sim/services/etcd/cluster.ts';
-import { finale, type Finale } from '../../sim/services/etcd/finale.ts';
-import { judge } from '../../sim/services/etcd/run.ts';
+import type { Cluster } from '../../sim/services/etcd/cluster.ts';
 import type { InterventionAction } from '../../sim/faults/intervention.ts';
-import type { CheckResult, Verdict } from '../../sim/trace/run_info.ts';
+import type { Verdict } from '../../sim/trace/run_info.ts';
 import type { VirtualDisk } from '../../sim/world/disk/disk.ts';
-import { defaultLinks } from '../../sim/world/network.ts';
 import { firstRead, lieAbout } from '../recorded_reads.ts';
+import type { CheckResult } from '../../sim/trace/violation.ts';
+import { openCluster } from './open_cluster.ts';
+import { UsageError } from '../../sim/base/usage_error.ts';
 
 interface Bench {
   readonly cluster: Cluster;
   /** Lets the time go on. */
   readonly wait: (ms: number) => void;
-  readonly end: () => { readonly end: Finale; readonly verdict: Verdict };
+  readonly end: () => { readonly verdict: Verdict };
 }
 
 function loaded(members: number, bugs: readonly BugId[] = [], seed = 'atlas'): Bench {
-  const cluster = new Cluster({ seed, members, clients: 2, links: defaultLinks, bugs: new Set(bugs) });
-  cluster.bootAll();
-  const workload = registers({ ...mixedRegisters, pauseMeanMs: 10 });
-  for (const client of cluster.clients) client.start(workload(client.workloadClient));
+  const workload = registers({ ...mixedRegisters, anyCallsPer100: 0, pauseMeanMs: 10 });
+  const { cluster, run } = openCluster({ seed, members, clients: 2, bugs, workload });
   const wait = (ms: number): void => cluster.run(cluster.world.scheduler.nowNs + ms * nsPerMs);
   wait(2000);
-  return {
-    cluster,
-    wait,
-    end() {
-      const end = finale(cluster);
-      return { end, verdict: judge(cluster, end).verdict };
-    },
-  };
+  return { cluster, wait, end: () => run.close().info };
 }
 
 const failing = (member: number): InterventionAction => ({
@@ -50,97 +41,98 @@ const crash = (member: number): InterventionAction => ({ kind: 'crash', member, 
 const restart = (member: number): InterventionAction => ({ kind: 'restart', member });
 
 function statusOf(verdict: Verdict, name: string): CheckResult['status'] | undefined {
-  return verdict.checks.find((check) => check.name === name)?.status;
+  return verdict.checks.find((check) => check.id === name)?.status;
 }
 
 describe('the atlas in a cluster', () => {
   it('refuses what is too much: nothing happens and nothing is recorded', () => {
     const { cluster } = loaded(3);
-    expect(cluster.intervene(failing(1))).toBe(true);
+    expect(cluster.injector.apply(failing(1))).toBe(true);
     const before = cluster.world.trace.length;
-    expect(cluster.intervene(failing(2))).toBe(false);
-    expect(cluster.intervene(lying(2))).toBe(false);
-    expect(cluster.intervene({ kind: 'diskStall', member: 3 })).toBe(false);
-    expect(cluster.interventions.record.map(({ kind }) => kind)).toEqual(['diskFaults']);
+    expect(cluster.injector.apply(failing(2))).toBe(false);
+    expect(cluster.injector.apply(lying(2))).toBe(false);
+    expect(cluster.injector.apply({ kind: 'diskStall', member: 3 })).toBe(false);
+    expect(cluster.injector.record.map(({ kind }) => kind)).toEqual(['diskFaults']);
     expect(cluster.world.trace.length).toBe(before);
     expect(cluster.disk(2).faults.syncError).toBe(false);
   });
 
   it('counts a member again as soon as it has started on a good disk and caught up, not before', () => {
     const { cluster, wait } = loaded(3);
-    cluster.intervene(failing(1));
+    cluster.injector.apply(failing(1));
     wait(500);
     expect(cluster.isUp(1)).toBe(false);
-    cluster.intervene(good(1));
-    expect(cluster.intervene(failing(2))).toBe(false);
-    cluster.intervene(crash(1));
-    cluster.intervene(restart(1));
-    expect(cluster.intervene(failing(2))).toBe(false);
+    cluster.injector.apply(good(1));
+    expect(cluster.injector.apply(failing(2))).toBe(false);
+    cluster.injector.apply(crash(1));
+    cluster.injector.apply(restart(1));
+    expect(cluster.injector.apply(failing(2))).toBe(false);
     wait(2000);
-    expect(cluster.intervene(failing(2))).toBe(true);
+    expect(cluster.injector.apply(failing(2))).toBe(true);
   });
 
   it('counts a member again after a fault that never took effect, or a stall, without a start', () => {
     const { cluster, wait } = loaded(3);
     const readError: InterventionAction = { kind: 'diskFaults', member: 1, faults: { readError: true } };
-    expect(cluster.intervene(readError)).toBe(true);
-    cluster.intervene(good(1));
+    expect(cluster.injector.apply(readError)).toBe(true);
+    cluster.injector.apply(good(1));
     wait(100);
-    expect(cluster.intervene({ kind: 'diskStall', member: 2 })).toBe(true);
+    expect(cluster.injector.apply({ kind: 'diskStall', member: 2 })).toBe(true);
     wait(500);
-    expect(cluster.intervene(readError)).toBe(false);
-    cluster.intervene({ kind: 'diskRelease', member: 2 });
+    expect(cluster.injector.apply(readError)).toBe(false);
+    cluster.injector.apply({ kind: 'diskRelease', member: 2 });
     wait(1000);
-    expect(cluster.intervene(readError)).toBe(true);
+    expect(cluster.injector.apply(readError)).toBe(true);
   });
 
   it('starts no process on a page cache that shows what the disk has not got', () => {
     const { cluster, wait } = loaded(3);
-    cluster.intervene(failing(1));
+    cluster.injector.apply(failing(1));
     wait(500);
-    cluster.intervene(good(1));
+    cluster.injector.apply(good(1));
     expect(cluster.disk(1).hidesLoss).toBe(true);
-    expect(cluster.intervene(restart(1))).toBe(false);
-    expect(cluster.intervene(crash(1))).toBe(true);
+    expect(cluster.injector.apply(restart(1))).toBe(false);
+    expect(cluster.injector.apply(crash(1))).toBe(true);
     expect(cluster.disk(1).hidesLoss).toBe(false);
-    expect(cluster.intervene(restart(1))).toBe(true);
+    expect(cluster.injector.apply(restart(1))).toBe(true);
   });
 
   it('a fault on a member that does not exist is a mistake', () => {
     const { cluster } = loaded(3);
-    expect(() => cluster.intervene(failing(4))).toThrow('there is no such member');
+    expect(() => cluster.injector.apply(failing(4))).toThrow('c1 is a client');
+    expect(() => cluster.injector.apply(failing(6))).toThrow(UsageError);
   });
 });
 
 describe('the verdict on damaged disks', () => {
   it('does not excuse a member whose fault has passed: it must come back', () => {
     const { cluster, wait, end } = loaded(3);
-    cluster.intervene(failing(1));
+    cluster.injector.apply(failing(1));
     wait(500);
-    cluster.intervene(crash(1));
+    cluster.injector.apply(crash(1));
     const disk = cluster.disk(1);
     const log = disk.durableFiles().find(({ path }) => path.endsWith('.wal'));
     expect(disk.flipBit(log?.path ?? '', 8 * 300)).toBe(true);
     const { verdict } = end();
-    expect(statusOf(verdict, 'members agree in the end')).toBe('violated');
-    expect(statusOf(verdict, 'progress after healing')).toBe('passed');
+    expect(statusOf(verdict, 'etcd/convergence')).toBe('violated');
+    expect(statusOf(verdict, 'etcd/progress')).toBe('passed');
   });
 
   it('within the atlas a forgetful member breaks only its own promises, and that is said', () => {
     const { cluster, wait, end } = loaded(4);
     const liar = cluster.members.find((member) => member !== cluster.leader()) ?? 0;
-    cluster.intervene(lying(liar));
+    cluster.injector.apply(lying(liar));
     wait(1000);
-    cluster.intervene(crash(liar));
-    cluster.intervene(restart(liar));
+    cluster.injector.apply(crash(liar));
+    cluster.injector.apply(restart(liar));
     wait(1000);
     const { verdict } = end();
     expect(verdict.passed).toBe(true);
     expect(verdict.violations).toEqual([]);
-    expect(statusOf(verdict, 'promises outlive a crash')).toBe('not promised');
-    expect(statusOf(verdict, 'no acknowledged write lost')).toBe('passed');
-    expect(statusOf(verdict, 'linearizability')).toBe('passed');
-    expect(verdict.damage?.expected[0]?.sentence).toMatch(
+    expect(statusOf(verdict, 'raft/durable-state')).toBe('not promised');
+    expect(statusOf(verdict, 'etcd/acknowledged-writes')).toBe('passed');
+    expect(statusOf(verdict, 'history/linearizability')).toBe('passed');
+    expect(verdict.damage?.expected[0]?.message).toMatch(
       /^n\d acknowledged entry .* its disk does not have it$/,
     );
     expect(verdict.damage).toMatchObject({ safetyLostNs: -1, availabilityLost: false });
@@ -148,7 +140,7 @@ describe('the verdict on damaged disks', () => {
 
   it('does not excuse the others for what a forgetful member did', () => {
     const { cluster, wait } = loaded(4);
-    cluster.intervene(lying(1));
+    cluster.injector.apply(lying(1));
     const { invariants } = cluster.world;
     const blamed = (): unknown => invariants.violations.map(({ members }) => members);
     // It has not lied yet.
@@ -164,16 +156,22 @@ describe('the verdict on damaged disks', () => {
 
   it('finds a planted bug on damaged disks all the same', () => {
     const { cluster, wait, end } = loaded(3, ['respond-before-fsync']);
-    cluster.intervene({ kind: 'disk', member: 2, syncMinNs: 50_000_000, syncMeanNs: 0, lyingSync: false });
-    cluster.intervene({ kind: 'diskStall', member: 2 });
+    cluster.injector.apply({
+      kind: 'disk',
+      member: 2,
+      syncMinNs: 50_000_000,
+      syncMeanNs: 0,
+      lyingSync: false,
+    });
+    cluster.injector.apply({ kind: 'diskStall', member: 2 });
     wait(500);
-    cluster.intervene(crash(2));
-    cluster.intervene({ kind: 'diskRelease', member: 2 });
-    cluster.intervene(restart(2));
+    cluster.injector.apply(crash(2));
+    cluster.injector.apply({ kind: 'diskRelease', member: 2 });
+    cluster.injector.apply(restart(2));
     wait(1000);
     const { verdict } = end();
     expect(verdict.passed).toBe(false);
-    expect(statusOf(verdict, 'promises outlive a crash')).toBe('violated');
+    expect(statusOf(verdict, 'raft/durable-state')).toBe('violated');
   });
 });
 
@@ -182,17 +180,17 @@ describe('without restriction', () => {
   function lossOfMajority(): Bench & { readonly lostNs: number } {
     const bench = loaded(5);
     const { cluster, wait } = bench;
-    cluster.intervene({ kind: 'atlas', mode: 'unrestricted' });
+    cluster.injector.apply({ kind: 'atlas', mode: 'unrestricted' });
     const lostNs = cluster.world.scheduler.nowNs;
     const honest = cluster.members.filter((member) => member !== cluster.leader()).slice(0, 2);
     const liars = cluster.members.filter((member) => !honest.includes(member));
-    for (const member of liars) cluster.intervene(lying(member));
+    for (const member of liars) cluster.injector.apply(lying(member));
     // The honest ones are cut off, so that only liars have what clients are told.
-    cluster.intervene({ kind: 'cut', from: liars, to: honest });
+    cluster.injector.apply({ kind: 'cut', from: liars, to: honest });
     wait(1000);
-    for (const member of cluster.members) cluster.intervene(crash(member));
-    cluster.intervene({ kind: 'heal' });
-    for (const member of cluster.members) cluster.intervene(restart(member));
+    for (const member of cluster.members) cluster.injector.apply(crash(member));
+    cluster.injector.apply({ kind: 'heal' });
+    for (const member of cluster.members) cluster.injector.apply(restart(member));
     wait(3000);
     return { ...bench, lostNs };
   }
@@ -202,10 +200,10 @@ describe('without restriction', () => {
     const { verdict } = end();
     expect(verdict.violations).toEqual([]);
     expect(verdict.passed).toBe(true);
-    expect(statusOf(verdict, 'no acknowledged write lost')).toBe('not promised');
-    expect(statusOf(verdict, 'linearizability')).toBe('not promised');
+    expect(statusOf(verdict, 'etcd/acknowledged-writes')).toBe('not promised');
+    expect(statusOf(verdict, 'history/linearizability')).toBe('not promised');
     expect(verdict.damage).toMatchObject({ mode: 'unrestricted', safetyLostNs: lostNs });
-    expect(verdict.damage?.expected.map(({ check }) => check)).toContain('no acknowledged write lost');
+    expect(verdict.damage?.expected.map(({ id }) => id)).toContain('etcd/acknowledged-writes');
   });
 
   it('what clients saw before is still judged', () => {
@@ -215,49 +213,49 @@ describe('without restriction', () => {
     );
     const { verdict } = end();
     expect(verdict.passed).toBe(false);
-    expect(statusOf(verdict, 'linearizability')).toBe('violated');
+    expect(statusOf(verdict, 'history/linearizability')).toBe('violated');
     expect(verdict.violations[0]?.operations).toContain(read.id);
   });
 
   it('a cluster without a quorum of disks makes no progress, and that was not promised', () => {
     const { cluster, wait, end } = loaded(3);
-    cluster.intervene({ kind: 'atlas', mode: 'unrestricted' });
+    cluster.injector.apply({ kind: 'atlas', mode: 'unrestricted' });
     for (const member of [1, 2]) {
-      cluster.intervene(crash(member));
-      expect(cluster.intervene({ kind: 'diskWipe', member })).toBe(true);
+      cluster.injector.apply(crash(member));
+      expect(cluster.injector.apply({ kind: 'diskWipe', member })).toBe(true);
     }
     wait(500);
     const { verdict } = end();
     expect(verdict.damage).toMatchObject({ safetyLostNs: -1, availabilityLost: true });
-    expect(statusOf(verdict, 'progress after healing')).toBe('not promised');
-    expect(statusOf(verdict, 'no acknowledged write lost')).toBe('passed');
-    expect(verdict.damage?.expected.map(({ check }) => check)).toEqual(['progress after healing']);
+    expect(statusOf(verdict, 'etcd/progress')).toBe('not promised');
+    expect(statusOf(verdict, 'etcd/acknowledged-writes')).toBe('passed');
+    expect(verdict.damage?.expected.map(({ id }) => id)).toEqual(['etcd/progress']);
   });
 
   it('a wiped member may start, and then safety is lost', () => {
     const { cluster } = loaded(3);
-    cluster.intervene(crash(1));
-    expect(cluster.intervene({ kind: 'diskWipe', member: 1 })).toBe(true);
-    expect(cluster.intervene(restart(1))).toBe(false);
-    cluster.intervene({ kind: 'atlas', mode: 'unrestricted' });
+    cluster.injector.apply(crash(1));
+    expect(cluster.injector.apply({ kind: 'diskWipe', member: 1 })).toBe(true);
+    expect(cluster.injector.apply(restart(1))).toBe(false);
+    cluster.injector.apply({ kind: 'atlas', mode: 'unrestricted' });
     expect(cluster.interventions.copies.safetyLostNs).toBe(-1);
-    expect(cluster.intervene(restart(1))).toBe(true);
+    expect(cluster.injector.apply(restart(1))).toBe(true);
     expect(cluster.interventions.copies.safetyLostNs).toBe(cluster.world.scheduler.nowNs);
   });
 
   it('a member may not begin anew on a disk whose own member had only begun, if one forgets already', () => {
     const { cluster, wait } = loaded(6);
-    cluster.intervene(crash(3));
-    cluster.intervene({ kind: 'diskWipe', member: 3 });
-    expect(cluster.intervene(restart(3))).toBe(true);
+    cluster.injector.apply(crash(3));
+    cluster.injector.apply({ kind: 'diskWipe', member: 3 });
+    expect(cluster.injector.apply(restart(3))).toBe(true);
     const disk = cluster.processes[2]?.disk as VirtualDisk;
     // Its directory is durable when the log gets its name, and the name is not yet.
     while (disk.list('member/wal').length === 0) wait(0.1);
-    cluster.intervene(crash(3));
+    cluster.injector.apply(crash(3));
     expect(disk.list('').length).toBeGreaterThan(0);
     expect(disk.list('member/wal')).toEqual([]);
-    cluster.intervene(crash(1));
-    expect(cluster.intervene({ kind: 'diskSwap', members: [1, 3] })).toBe(true);
-    expect(cluster.intervene(restart(1))).toBe(false);
+    cluster.injector.apply(crash(1));
+    expect(cluster.injector.apply({ kind: 'diskSwap', members: [1, 3] })).toBe(true);
+    expect(cluster.injector.apply(restart(1))).toBe(false);
   });
 });

@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import type { Story } from '../../sim/faults/story.ts';
+import type { EtcdNemesis } from '../../sim/services/etcd/service.ts';
 import type { DiskFaultSettings } from '../../sim/world/disk/faults.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { failures, faultRows, kindsOf, runDiskStory, starts } from './disk_story.ts';
 
 /** Faults on one follower until it stops or the time is over; then they end and it is started again. */
 function spell(
-  draw: (story: Story, victim: number) => boolean,
+  draw: (story: EtcdNemesis, victim: number) => boolean,
   { bounce = false, spellMs = 1500 } = {},
-): (story: Story) => Script {
+): (story: EtcdNemesis) => Script {
   return function* (story) {
     const [victim = 0] = story.followers();
     expect(draw(story, victim)).toBe(true);
@@ -22,12 +22,18 @@ function spell(
   };
 }
 
-const set = (faults: DiskFaultSettings) => (story: Story, victim: number) => story.diskFaults(victim, faults);
+const set = (faults: DiskFaultSettings) => (story: EtcdNemesis, victim: number) =>
+  story.diskFaults(victim, faults);
 
 describe('switches and chances', () => {
   it.each([
     ['a sync that fails', set({ syncError: true }), 'sync error', /^n\d .*sync failed: EIO$/],
-    ['a full disk', (story: Story, victim: number) => story.fillDisk(victim, 300), 'disk full', /ENOSPC$/],
+    [
+      'a full disk',
+      (story: EtcdNemesis, victim: number) => story.fillDisk(victim, 300),
+      'disk full',
+      /ENOSPC$/,
+    ],
     ['a write that fails', set({ writeErrorPer10k: 5000 }), 'write error', /EIO$/],
   ] as const)('%s stops the member; when it has ended, the member comes back', (_, draw, row, failure) => {
     const file = runDiskStory(spell(draw));
@@ -86,8 +92,11 @@ describe('switches and chances', () => {
     expect(rows.length).toBeGreaterThan(0);
     expect(rows.every((row) => row.file.startsWith('member/wal/') && row.bytes === 1)).toBe(true);
     expect(failures(file)[0]).toMatch(/^n\d wal: /);
-    const agreement = file.info.verdict.checks.find(({ name }) => name === 'members agree in the end');
-    expect(agreement).toMatchObject({ status: 'passed', detail: expect.stringMatching(/^without n\d: /) });
+    const agreement = file.info.verdict.checks.find(({ id }) => id === 'etcd/convergence');
+    expect(agreement).toMatchObject({
+      status: 'passed',
+      detail: { messageId: 'convergence/excluded-members' },
+    });
   });
 
   it('few bytes per second only slow a member down', () => {
@@ -186,7 +195,7 @@ describe('disks in the wrong machines', () => {
     });
     expect(kindsOf(file)).toEqual(['crash', 'diskWipe']);
     expect(faultRows(file, 'wiped')[0]?.bytes).toBeGreaterThan(100);
-    const agreement = file.info.verdict.checks.find(({ name }) => name === 'members agree in the end');
-    expect(agreement?.detail).toMatch(/^without n\d: disk damaged for good$/);
+    const agreement = file.info.verdict.checks.find(({ id }) => id === 'etcd/convergence');
+    expect(agreement?.detail?.message).toMatch(/^without n\d: disk damaged for good$/);
   });
 });

@@ -1,9 +1,8 @@
 import { expect } from 'vitest';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
-import { runScenario } from '../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { Intervention } from '../../sim/faults/intervention.ts';
-import type { Story } from '../../sim/faults/story.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { describeEvent } from '../../sim/trace/json_lines.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
@@ -18,13 +17,13 @@ export interface DiskStoryOptions {
 }
 
 export function diskScenario(
-  trouble: (story: Story) => Script,
+  trouble: (story: EtcdNemesis) => Script,
   { members = 3, durationMs = 4000, fromTheStart = false }: DiskStoryOptions = {},
-): Scenario {
+): EtcdScenario {
   return {
     name: 'one-bad-disk',
-    sentence: 'One bad disk.',
-    members,
+    description: 'One bad disk.',
+    machines: { etcd: etcd({ members }) },
     clients: 2,
     durationMs,
     workload: registers({ ...mixedRegisters, pauseMeanMs: 40 }),
@@ -43,7 +42,10 @@ export function diskScenario(
  * Runs members under load with this trouble. What every disk fault must stand: the recorded list gives the same run, and every list
  * that lacks one of its interventions still runs and breaks nothing that was promised.
  */
-export function runDiskStory(trouble: (story: Story) => Script, options: DiskStoryOptions = {}): RunFile {
+export function runDiskStory(
+  trouble: (story: EtcdNemesis) => Script,
+  options: DiskStoryOptions = {},
+): RunFile {
   const scenario = diskScenario(trouble, options);
   const seed = options.seed ?? '1';
   const file = runScenario({ scenario, seed });

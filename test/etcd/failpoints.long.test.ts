@@ -4,8 +4,9 @@ import { absentFailpoints, type FailpointSite, failpointSites } from '../../core
 import type { LeaseId } from '../../core/store/mvcc/revision.ts';
 import { etcdMixes, etcdTraffic } from '../../scenarios/workloads/etcd_traffic.ts';
 import { roles } from '../../scenarios/workloads/traffic.ts';
-import { runScenario } from '../../sim/services/etcd/run.ts';
-import type { Scenario, WorkloadClient } from '../../sim/services/etcd/scenario.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import { etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
+import type { WorkloadClient } from '../../sim/services/etcd/scenario.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
 import type { Script } from '../../sim/world/script.ts';
 
@@ -54,15 +55,15 @@ function isRare(site: FailpointSite): boolean {
 }
 
 /** For one place after the other: every member is armed, a follower is cut off long enough to need a snapshot, and who ends starts again. */
-function armed(sites: readonly FailpointSite[]): Scenario {
+function armed(sites: readonly FailpointSite[]): EtcdScenario {
   return {
     name: 'armed',
-    sentence: 'Members end at one place after the other.',
-    members: 3,
-    spares: 1,
+    description: 'Members end at one place after the other.',
+    machines: {
+      etcd: etcd({ members: 3, spares: 1, snapshotCount: 20, catchUpEntries: 2, compactionBatchLimit: 5 }),
+    },
     clients: 5,
     durationMs: (sites.some(isRare) ? 5000 : sites.length === 1 ? 8000 : 2000) * sites.length + 4500,
-    member: { snapshotCount: 20, catchUpEntries: 2, compactionBatchLimit: 5 },
     workload: roles(
       [{ clients: 2, workload: rare }],
       etcdTraffic({ mix: etcdMixes.EtcdPut, pauseMeanMs: 15 }),
@@ -115,7 +116,7 @@ describe('every place at which a member can be ended', () => {
       const texts = eventsOfKind(trace, 'note').map((row) => trace.text(row, 0));
       const ended = sites.filter((site) => texts.some((text) => text.endsWith(`ended at ${site}`)));
       expect(ended).toEqual(sites);
-      expect(info.verdict.violations.map(({ sentence }) => sentence)).toEqual([]);
+      expect(info.verdict.violations.map(({ message }) => message)).toEqual([]);
       expect(info.verdict.passed).toBe(true);
       const recorded = info.interventions.filter(({ kind }) => kind === 'failpoint');
       expect(recorded.length).toBeGreaterThanOrEqual(sites.length);

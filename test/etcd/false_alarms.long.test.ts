@@ -5,8 +5,8 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { type RunRequest, runScenario } from '../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { runScenario, type RunRequest } from '../../sim/run/run.ts';
+import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
 
 const runs = readFileSync(new URL('testdata/false_alarms.jsonl', import.meta.url), 'utf8')
   .trim()
@@ -17,6 +17,6 @@ it.each(runs)('$name $seed was red: $why', ({ name, ...request }) => {
   expect(Object.keys(request), 'Store the fault schedule, not only the seed.').toEqual(
     expect.arrayContaining(['knobs', 'interventions']),
   );
-  const { verdict } = runScenario({ ...request, scenario: findScenario(name) as Scenario }).info;
+  const { verdict } = runScenario({ ...request, scenario: findScenario(name) as EtcdScenario }).info;
   expect([verdict.violations, verdict.passed]).toEqual([[], true]);
 });

@@ -1,15 +1,13 @@
 import { expect, it } from 'vitest';
-import { runScenario } from '../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import { interventionsFrom } from '../../sim/faults/check.ts';
-import { actionWords, interventionKinds } from '../../sim/faults/intervention.ts';
-import type { Story } from '../../sim/faults/story.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { decodeRunFile, encodeRunFile } from '../../sim/trace/codec.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { expectSameAgain, kindsOf, leftAfterShrinking, passed, troubled } from './one_trouble.ts';
+import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 
 /** One of everything that links, clocks, clients and processes can suffer. */
-function* everything(story: Story): Script {
+function* everything(story: EtcdNemesis): Script {
   const leader = story.leader();
   const others = story.others(leader);
   const [one = 0, two = 0] = others;
@@ -52,7 +50,7 @@ function* everything(story: Story): Script {
 }
 
 /** What is left: disks, the cluster's members, what a client is asked for, and the story's own words. */
-function* theRest(story: Story): Script {
+function* theRest(story: EtcdNemesis): Script {
   const leader = story.leader();
   const [one = 0, two = 0] = story.others(leader);
   story.links({ lossPer10k: 50 });
@@ -76,7 +74,7 @@ function* theRest(story: Story): Script {
 }
 
 /** What bad clients do, and somebody who repeats members' messages. */
-function* badUsers(story: Story): Script {
+function* badUsers(story: EtcdNemesis): Script {
   const leader = story.leader();
   const [one = 0, two = 0] = story.others(leader);
   story.sendHostile(1, 20);
@@ -95,18 +93,17 @@ const stories = [
   { what: 'links, clocks, clients and processes', trouble: everything, members: 3 },
   { what: 'disks and members', trouble: theRest, members: 5 },
 ];
-const run = ({ trouble, members }: (typeof stories)[number]): Scenario =>
-  troubled(trouble, { durationMs: 2800, members });
+const run = ({ trouble, members }: (typeof stories)[number]): EtcdScenario =>
+  troubled(trouble, { durationMs: 2800, machines: { etcd: etcd({ members }) } });
 
 it.each(stories)('faults of $what in one run: recorded, replayed event for event, told in words', (story) => {
   const scenario = run(story);
   const file = passed(scenario);
   expectSameAgain(scenario, decodeRunFile(encodeRunFile(file)));
-  const { members, clients } = file.info.options;
   const list = JSON.parse(JSON.stringify(file.info.interventions)) as readonly unknown[];
-  expect(interventionsFrom(list, { machines: members, clients })).toEqual(file.info.interventions);
+  expect(builtInFaults.parseSchedule(list, file.info.lanes)).toEqual(file.info.interventions);
   for (const action of file.info.interventions) {
-    expect(actionWords(action, (endpoint) => `e${endpoint}`)).toMatch(/^(?!.*undefined)\S+ .*\S/);
+    expect(builtInFaults.describe(action, file.info).message).toMatch(/^(?!.*undefined)\S+ .*\S/);
   }
 });
 
@@ -114,7 +111,7 @@ it('these are all kinds that there are', () => {
   const found = new Set(
     stories.flatMap((story) => kindsOf(runScenario({ scenario: run(story), seed: '1' }))),
   );
-  expect(interventionKinds.filter((kind) => !found.has(kind))).toEqual([]);
+  expect(builtInFaults.all.map(({ kind }) => kind).filter((kind) => !found.has(kind))).toEqual([]);
 });
 
 it.each(stories)('the shrinker takes all faults of $what away when none is needed', ({ trouble }) => {

@@ -1,8 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
-import { runScenario } from '../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import type { Story } from '../../sim/faults/story.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { describeEvent } from '../../sim/trace/json_lines.ts';
 import { argument, crashModeNames, dropReasons, Kind, type KindName } from '../../sim/trace/kinds.ts';
@@ -12,11 +11,11 @@ import type { Script } from '../../sim/world/script.ts';
 const wait = 1500;
 
 /** Runs three members under load with one trouble after the first election, and replays the recorded faults. */
-function runWith(trouble: (story: Story) => Script): RunFile {
-  const scenario: Scenario = {
+function runWith(trouble: (story: EtcdNemesis) => Script): RunFile {
+  const scenario: EtcdScenario = {
     name: 'one-trouble',
-    sentence: 'One trouble.',
-    members: 3,
+    description: 'One trouble.',
+    machines: { etcd: etcd({ members: 3 }) },
     clients: 2,
     durationMs: 5000,
     workload: registers({ ...mixedRegisters, pauseMeanMs: 20 }),

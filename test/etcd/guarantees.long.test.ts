@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { BugId } from '../../core/bugs.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { runScenario } from '../../sim/services/etcd/run.ts';
+import { runScenario } from '../../sim/run/run.ts';
 
 interface Case {
   /** As etcd's API documentation names it. */
@@ -22,49 +22,49 @@ const cases: readonly Case[] = [
     scenario: 'compaction-storm',
     withinSeeds: 5,
     bug: 'partial-txn',
-    check: 'linearizability of the store',
+    check: 'store/linearizability',
   },
   {
     guarantee: 'durability',
     scenario: 'majority-crash',
     withinSeeds: 5,
     bug: 'respond-before-fsync',
-    check: 'promises outlive a crash',
+    check: 'raft/durable-state',
   },
   {
     guarantee: 'strict serializability',
     scenario: 'leader-isolated',
     withinSeeds: 5,
     bug: 'local-reads',
-    check: 'linearizability',
+    check: 'history/linearizability',
   },
   {
     guarantee: 'watch: ordered and unique',
     scenario: 'watch-behind-snapshots',
     withinSeeds: 40,
     bug: 'watch-back-in-time',
-    check: 'watch: ordered',
+    check: 'watch/ordered',
   },
   {
     guarantee: 'watch: reliable and bookmarkable',
     scenario: 'compaction-storm',
     withinSeeds: 5,
     bug: 'watch-progress-overtakes',
-    check: 'watch: reliable',
+    check: 'watch/reliable',
   },
   {
-    guarantee: 'watch: atomic',
+    guarantee: 'watch/atomic',
     scenario: 'compaction-storm',
     withinSeeds: 5,
     bug: 'watch-splits-revision',
-    check: 'watch: atomic',
+    check: 'watch/atomic',
   },
   {
-    guarantee: 'watch: resumable',
+    guarantee: 'watch/resumable',
     scenario: 'compaction-storm',
     withinSeeds: 5,
     bug: 'watch-starts-late',
-    check: 'watch: resumable',
+    check: 'watch/resumable',
   },
 ];
 
@@ -76,7 +76,7 @@ describe('a guarantee of etcd’s API', () => {
     const seeds = Array.from({ length: example.withinSeeds }, (_, index) => String(index + 1));
     const seed = seeds.find((each) => {
       const { checks } = runScenario({ scenario, seed: each, bugs: [bug] }).info.verdict;
-      return checks.find(({ name }) => name === check)?.status === 'violated';
+      return checks.find(({ id }) => id === check)?.status === 'violated';
     });
     if (seed === undefined) expect.fail(`'${check}' found nothing in ${example.withinSeeds} seeds`);
 

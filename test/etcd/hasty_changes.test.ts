@@ -1,38 +1,44 @@
 import { expect, it } from 'vitest';
 import { hastyChanges } from '../../scenarios/etcd/hasty_changes.ts';
-import { Story, type StoryHost } from '../../sim/faults/story.ts';
-import { RandomStream } from '../../sim/world/random.ts';
 import { ScriptRunner, wakeDelayNs } from '../../sim/world/script.ts';
+import { openRun } from '../../sim/run/run.ts';
+import type { EtcdNemesis } from '../../sim/services/etcd/service.ts';
 
 // This guards the nemesis itself, which the replay of a fault schedule would bypass.
 it('hasty-changes never asks the leader of two voters to remove itself', () => {
+  const script = hastyChanges.nemesis;
+  if (typeof script !== 'function') throw new Error('the scenario has no script');
   let removalsFromTwo = 0;
   for (let seed = 1; seed <= 100; seed++) {
     let members = [1, 2, 3];
     // A stub cluster: a removal applies at once, and the highest remaining member becomes the leader.
-    const host: Partial<StoryHost> = {
+    const { injector } = openRun({ scenario: hastyChanges, seed: String(seed), interventions: [] });
+    injector.groups.set('etcd', {
       get members() {
         return members;
       },
       spares: [],
       leader: () => (members.length === 3 ? 1 : Math.max(...members)),
       isLearner: () => false,
+      believesToLead: () => false,
+    });
+    const stubs: Partial<EtcdNemesis> = {
       isPaused: () => false,
       isUp: () => true,
       intervene: () => true,
       reached: () => undefined,
       ask(request, member, via) {
-        if (request !== 'removeMember') return 1;
+        if (request !== 'removeMember') return true;
         if (members.length === 2) {
           removalsFromTwo++;
           expect(member).not.toBe(via);
         }
         members = members.filter((each) => each !== member);
-        return 1;
+        return true;
       },
     };
-    const story = new Story(host as StoryHost, { machines: 3, clients: 0 }, new RandomStream(String(seed)));
-    const runner = new ScriptRunner(hastyChanges.nemesis(story));
+    const nemesis = Object.assign(injector.createNemesis('etcd', 'stub') as EtcdNemesis, stubs);
+    const runner = new ScriptRunner(script(nemesis));
     for (let nowNs = 0; nowNs < 10e9;) {
       const wait = runner.wake(nowNs);
       nowNs += wait === null ? Infinity : wakeDelayNs(wait);

@@ -1,18 +1,18 @@
 import { describe, expect, it } from 'vitest';
 import { memberLimits } from '../../core/limits.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
-import { requestOf } from '../../cli/which_run.ts';
+import { requestOf } from '../../cli/shared/which_run.ts';
 import { checkKnobs, drawKnobs, knobNames, memberSettingsOf } from '../../sim/services/etcd/knobs.ts';
-import { etcd, runScenario } from '../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import { StoryError } from '../../sim/faults/story.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { UsageError } from '../../sim/base/input.ts';
 import type { Search } from '../../sim/search/candidates.ts';
 import { shrink } from '../../sim/search/shrink.ts';
 import { decodeRunFile, encodeRunFile } from '../../sim/trace/codec.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { red } from '../search/shrink/tiny.ts';
 
-const calmDays = catalogue.find(({ name }) => name === 'calm-days') as Scenario;
+const calmDays = catalogue.find(({ name }) => name === 'calm-days') as EtcdScenario;
 const short = { members: 3, clients: 2, durationMs: 1000 } as const;
 
 describe('knobs', () => {
@@ -71,15 +71,17 @@ describe('knobs', () => {
     };
     let over = false;
     const onRun = ({ pass }: Search): void => void (over = pass === 'members');
-    const { after } = shrink(etcd, request, { goOn: () => !over, onRun });
+    const { after } = shrink(request, { goOn: () => !over, onRun });
     expect(after.knobs).toEqual({});
   });
 
   it('of a file are refused with a sentence if there are none such', () => {
     const wrong = (given: Record<string, number>) => () =>
       runScenario({ scenario: calmDays, seed: '1', knobs: given });
-    expect(wrong({ pages: 1 })).toThrow(/^there is no knob "pages"; there are requestTimeoutMs, /);
-    expect(wrong({ pageBytes: 1 })).toThrow('knob pageBytes: expected one of 1024, 2048, 4096, got 1');
-    expect(wrong({ pageBytes: 1 })).toThrow(StoryError);
+    expect(wrong({ pages: 1 })).toThrow(/^knobs: unknown field `pages`\. The fields are requestTimeoutMs, /);
+    expect(wrong({ pageBytes: 1 })).toThrow(
+      /^knobs: expected `pageBytes` to be .*1024, 2048.* 4096, found 1\./,
+    );
+    expect(wrong({ pageBytes: 1 })).toThrow(UsageError);
   });
 });

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { crc32c, fromText } from '../../core/base/bytes.ts';
+import { fromText } from '../../core/base/bytes.ts';
+import { crc32c } from '../../core/base/crc32c.ts';
 import { nodeId } from '../../core/base/ids.ts';
 import { makeHeartbeat } from '../../core/raft/message.ts';
 import { encodeMessage } from '../../core/raft/wire.ts';

@@ -1,9 +1,8 @@
 import { expect } from 'vitest';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
-import { etcd, runScenario } from '../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import type { InterventionAction } from '../../sim/faults/intervention.ts';
-import type { Story } from '../../sim/faults/story.ts';
 import { shrink } from '../../sim/search/shrink.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { argument, dropReasons, type KindName } from '../../sim/trace/kinds.ts';
@@ -11,13 +10,17 @@ import { eventsOfKind } from '../../sim/trace/trace.ts';
 import type { DropReason } from '../../sim/world/network.ts';
 import type { Script } from '../../sim/world/script.ts';
 import { isThorough } from '../runs.ts';
+import { verbatim } from '../../sim/base/message.ts';
 
 /** Three members under a light load, with one trouble after the first election. */
-export function troubled(trouble: (story: Story) => Script, change: Partial<Scenario> = {}): Scenario {
+export function troubled(
+  trouble: (story: EtcdNemesis) => Script,
+  change: Partial<EtcdScenario> = {},
+): EtcdScenario & Required<Pick<EtcdScenario, 'nemesis'>> {
   return {
     name: 'one-trouble',
-    sentence: 'One trouble.',
-    members: 3,
+    description: 'One trouble.',
+    machines: { etcd: etcd({ members: 3 }) },
     clients: 2,
     durationMs: 2600,
     workload: registers({ ...mixedRegisters, pauseMeanMs: 40 }),
@@ -31,7 +34,7 @@ export function troubled(trouble: (story: Story) => Script, change: Partial<Scen
 }
 
 /** Runs it and expects it to pass; in the long checks also that the recorded list gives the same run again. */
-export function passed(scenario: Scenario, seed = '1'): RunFile {
+export function passed(scenario: EtcdScenario, seed = '1'): RunFile {
   const file = runScenario({ scenario, seed });
   expect(file.info.verdict.violations).toEqual([]);
   if (isThorough) expectSameAgain(scenario, file);
@@ -39,29 +42,28 @@ export function passed(scenario: Scenario, seed = '1'): RunFile {
 }
 
 /** The recorded list gives the same run, event for event. */
-export function expectSameAgain(scenario: Scenario, { info }: RunFile): void {
+export function expectSameAgain(scenario: EtcdScenario, { info }: RunFile): void {
   const again = runScenario({ scenario, seed: info.seed, interventions: info.interventions });
   expect(again.info.digest).toBe(info.digest);
   expect(again.info.interventions).toEqual(info.interventions);
 }
 
 /** How a scenario of only one promise fails: it was broken from the beginning. */
-const broken: Pick<Scenario, 'judge'> = {
-  judge: () => [
+const broken: Pick<EtcdScenario, 'check'> = {
+  check: () => [
     {
-      name: 'a promise',
+      id: 'test/always-violated',
       guarantee: 'A promise that nobody keeps.',
-      detail: '',
-      violations: [{ sentence: 'it is broken', atNs: 0 }],
+      violations: [{ ...verbatim('it is broken'), atNs: 0 }],
     },
   ],
 };
 
 /** What the shrinker leaves of a run that fails without any fault. */
-export function leftAfterShrinking(trouble: (story: Story) => Script): readonly InterventionAction[] {
+export function leftAfterShrinking(trouble: (story: EtcdNemesis) => Script): readonly InterventionAction[] {
   const scenario = troubled(trouble, { ...broken, durationMs: 700 });
   let tries = 60;
-  return shrink(etcd, { scenario, seed: '1' }, { goOn: () => tries-- > 0 }).after.interventions;
+  return shrink({ scenario, seed: '1' }, { goOn: () => tries-- > 0 }).after.interventions;
 }
 
 export function kindsOf(file: RunFile): string[] {

@@ -1,18 +1,23 @@
 import { expect, it } from 'vitest';
 import type { RequestId } from '../../core/base/ids.ts';
-import { noBugs } from '../../core/bugs.ts';
 import type { PeerAnswer, PeerCall } from '../../core/server/ports.ts';
 import { peerCallTimeoutNs } from '../../sim/services/etcd/limits.ts';
-import { type PeerAnswerEnvelope, type PeerCallEnvelope, PeerCallTransport } from '../../sim/services/etcd/streams.ts';
-import { Ev, World } from '../../sim/services/etcd/world.ts';
-import { defaultLinks } from '../../sim/world/network.ts';
+import {
+  type PeerAnswerEnvelope,
+  type PeerCallEnvelope,
+  PeerCallTransport,
+} from '../../sim/services/etcd/streams.ts';
+import { Ev, type World } from '../../sim/services/etcd/world.ts';
+import { openCluster } from './open_cluster.ts';
 
 const call: PeerCall = { kind: 'version' };
 const answer: PeerAnswer = { kind: 'version', server: '3.6.0', cluster: '3.6.0' };
 
 /** n1 asks n2, whose machine takes the call after a while. */
 function asked(): { readonly world: World; readonly peers: PeerCallTransport; readonly id: RequestId } {
-  const world = new World({ seed: '1', members: 2, clients: 0, links: defaultLinks, bugs: noBugs });
+  const { world } = openCluster({ seed: '1', members: 2, clients: 0 }).cluster;
+  // Discard the boot events, so that only the call's events are pending.
+  while (world.scheduler.pending > 0) world.scheduler.next();
   const peers = new PeerCallTransport(world);
   peers.call(2, -1, { from: 1, token: 7, incarnation: 3, call });
   world.scheduler.next();

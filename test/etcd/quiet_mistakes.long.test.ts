@@ -8,8 +8,8 @@ import { PeerRequests } from '../../core/server/requests.ts';
 import { Running } from '../../core/server/running.ts';
 import { Alarms, Membership } from '../../core/server/state.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { runScenario } from '../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { withStoredFaults } from '../fault_schedules.ts';
 
 afterEach(() => void vi.restoreAllMocks());
@@ -98,9 +98,9 @@ it.each<[scenario: string, expected: RegExp, inject: () => void, seed?: string]>
       }),
   ],
 ])('%s: %s', (name, sentence, mistake, seed = '1') => {
-  const scenario = findScenario(name) as Scenario;
+  const scenario = findScenario(name) as EtcdScenario;
   const request = withStoredFaults({ scenario, seed });
-  const found = (): string[] => runScenario(request).info.verdict.violations.map((each) => each.sentence);
+  const found = (): string[] => runScenario(request).info.verdict.violations.map((each) => each.message);
   expect(found()).toEqual([]);
   mistake();
   expect(found().join('\n')).toMatch(sentence);

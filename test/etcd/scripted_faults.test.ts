@@ -4,11 +4,12 @@ import { watchChannelSlots } from '../../core/limits.ts';
 import { emptyGauges } from '../../core/server/observer.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import { watchReaders } from '../../scenarios/workloads/watch_readers.ts';
-import { openRun } from '../../sim/services/etcd/run.ts';
+import { openRun } from '../../sim/run/run.ts';
 import type { Workload } from '../../sim/services/etcd/scenario.ts';
 import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { argument } from '../../sim/trace/kinds.ts';
 import { dropsFor, kindsOf, passed, rows, timeOf, troubled } from './one_trouble.ts';
+import { clusterOf } from '../../sim/services/etcd/service.ts';
 
 const typeOf = (name: (typeof messageTypeNames)[number]): number => messageTypeNames.indexOf(name);
 const sentType = argument('send', 'type');
@@ -133,7 +134,7 @@ describe('a slow client', () => {
     }, slowFirst);
     const run = openRun({ scenario, seed: '1' });
     run.runUntil(2_500_000_000);
-    const waiting = run.cluster.processes.map(({ member }) => {
+    const waiting = clusterOf(run).processes.map(({ member }) => {
       const gauges = emptyGauges();
       member?.measure(gauges);
       return gauges.watchAnswers;
@@ -158,7 +159,7 @@ describe('versions', () => {
       { clients: 1 },
     );
     const run = openRun({ scenario, seed: '1' });
-    const [, second] = run.cluster.processes;
+    const [, second] = clusterOf(run).processes;
     const has = (): boolean => second?.startedWith.has(bug) === true;
     const seen: boolean[] = [];
     for (let ms = 0; ms < 4000; ms += 50) {

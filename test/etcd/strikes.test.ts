@@ -1,14 +1,15 @@
 import { expect, it } from 'vitest';
-import { runScenario } from '../../sim/services/etcd/run.ts';
+import { runScenario } from '../../sim/run/run.ts';
 import type { Intervention } from '../../sim/faults/intervention.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { expectSameAgain, troubled } from './one_trouble.ts';
+import { etcd, withEtcdOptions } from '../../sim/services/etcd/service.ts';
 
 it('faults follow what members do, from the seed, and are replayed as every other fault is', () => {
   const calm = troubled(function* () {
     // All that happens is a strike's.
   });
-  const scenario = { ...calm, strikes: true };
+  const scenario = withEtcdOptions(calm, { triggeredFaults: true });
   const runs = ['1', '2', '3', '4'].map((seed) => runScenario({ scenario, seed }));
   const hasCrash = ({ info }: RunFile): boolean => info.interventions.some(({ kind }) => kind === 'crash');
   while (runs.length < 30 && !runs.some(hasCrash))
@@ -21,11 +22,16 @@ it('faults follow what members do, from the seed, and are replayed as every othe
 });
 
 it('in some runs the end of what a follower is writing is replaced', () => {
-  const calm = troubled(function* () {}, { members: 5, durationMs: 8000, clients: 1 });
+  const calm = troubled(function* () {}, {
+    machines: { etcd: etcd({ members: 5 }) },
+    durationMs: 8000,
+    clients: 1,
+  });
   const isReplaced = (seed: number): boolean =>
-    runScenario({ scenario: { ...calm, strikes: true }, seed: String(seed) }).trace.strings.some((line) =>
-      line.startsWith('truncate the unstable entries'),
-    );
+    runScenario({
+      scenario: withEtcdOptions(calm, { triggeredFaults: true }),
+      seed: String(seed),
+    }).trace.strings.some((line) => line.startsWith('truncate the unstable entries'));
   expect(Array.from({ length: 30 }, (_, at) => at + 1).some(isReplaced)).toBe(true);
 });
 
@@ -36,8 +42,8 @@ it.each([
   ],
   ['a new term', (each: Intervention) => each.kind === 'diskStall'],
 ])('in some runs snapshots meet %s', (_what, isIt) => {
-  const member = { snapshotCount: 20, catchUpEntries: 1 };
-  const calm = troubled(function* () {}, { durationMs: 8000, clients: 1, member, strikes: true });
+  const machines = { etcd: etcd({ snapshotCount: 20, catchUpEntries: 1, triggeredFaults: true }) };
+  const calm = troubled(function* () {}, { durationMs: 8000, clients: 1, machines });
   const isStruck = (seed: number): boolean =>
     runScenario({ scenario: calm, seed: String(seed) }).info.interventions.some(isIt);
   expect(Array.from({ length: 30 }, (_, at) => at + 1).some(isStruck)).toBe(true);
@@ -51,7 +57,11 @@ it.each([
     (each: Intervention) => each.kind === 'cut' && each.from.join() === '4',
   ],
 ])('in some runs %s', (_what, isIt) => {
-  const calm = troubled(function* () {}, { durationMs: 6000, clients: 1, strikes: true });
+  const calm = troubled(function* () {}, {
+    durationMs: 6000,
+    clients: 1,
+    machines: { etcd: etcd({ triggeredFaults: true }) },
+  });
   const isStruck = (seed: number): boolean =>
     runScenario({ scenario: calm, seed: String(seed) }).info.interventions.some(isIt);
   expect(Array.from({ length: 60 }, (_, at) => at + 1).some(isStruck)).toBe(true);
@@ -62,5 +72,5 @@ it.each(['member/wal/', '/member/wal', './member', ''])('"%s" is refused as a sl
     yield* story.sleep(1);
     story.slowDisk(1, { syncMinMs: 1, syncMeanMs: 1, under });
   });
-  expect(() => runScenario({ scenario, seed: '1' })).toThrow(/under.*a folder such as "member\/wal"/);
+  expect(() => runScenario({ scenario, seed: '1' })).toThrow(/under.*a folder such as "data\/log"/);
 });

@@ -1,8 +1,9 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { faults } from '../../sim/faults/intervention.ts';
+import { genericFaults } from '../../sim/faults/intervention.ts';
 import { root } from '../tidy/sources.ts';
+import { builtInFaults, etcdFaults } from '../../sim/services/etcd/faults/index.ts';
 
 /** As prettier writes it: each column as wide as its widest cell. */
 function tableOf(rows: readonly (readonly [string, string])[]): string {
@@ -17,7 +18,7 @@ describe('the records of faults', () => {
   it('are the table in docs/FAULTS.md (DETCD_UPDATE=1 writes it)', () => {
     const path = join(root, 'docs/FAULTS.md');
     const text = readFileSync(path, 'utf8');
-    const rows = faults.map(({ kind, does }) => [`\`${kind}\``, does] as const);
+    const rows = builtInFaults.all.map(({ kind, does = '' }) => [`\`${kind}\``, does] as const);
     const table = tableOf([['kind', 'what it does'], ...rows]);
     const current = /^\| kind .*\n(?:\|.*\n)+/m;
     if (process.env['DETCD_UPDATE'] === '1')
@@ -29,7 +30,7 @@ describe('the records of faults', () => {
   });
 
   it('have one name each', () => {
-    const kinds = faults.map(({ kind }) => kind);
+    const kinds = [...genericFaults, ...etcdFaults].map(({ kind }) => kind);
     expect(new Set(kinds).size).toBe(kinds.length);
   });
 });

@@ -2,11 +2,11 @@
 import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { catalogue } from '../../scenarios/catalogue.ts';
-import { print } from '../../cli/command.ts';
-import type { Unpacked } from '../../cli/fleet_builds.ts';
-import { Database } from '../../cli/fleet_database.ts';
-import { submit } from '../../cli/fleet_queue.ts';
-import { FleetWorker } from '../../cli/fleet_worker.ts';
+import { print } from '../../cli/shared/command.ts';
+import type { Unpacked } from '../../cli/fleet/builds.ts';
+import { Database } from '../../cli/fleet/database.ts';
+import { submit } from '../../cli/fleet/queue.ts';
+import { FleetWorker } from '../../cli/fleet/worker.ts';
 import { startPostgres } from './postgres.ts';
 
 const [workers, measuredMs] = [Number(process.argv[2] ?? 1000), 20_000];

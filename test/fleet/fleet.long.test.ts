@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { Database } from '../../cli/fleet_database.ts';
+import { Database } from '../../cli/fleet/database.ts';
 import {
   type Batch,
   type Campaign,
@@ -17,9 +17,9 @@ import {
   strandOf,
   submit,
   take,
-} from '../../cli/fleet_queue.ts';
-import { reportOf } from '../../cli/fleet_report.ts';
-import { readResults } from '../../cli/swarm_results.ts';
+} from '../../cli/fleet/queue.ts';
+import { reportOf } from '../../cli/fleet/report.ts';
+import { readResults } from '../../sim/api/swarm_results.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { detcdIn } from '../cli/run_here.ts';
 import { project } from '../runtimes/node/project.ts';
@@ -45,9 +45,9 @@ function started(cwd: string, ...args: string[]) {
   return worker;
 }
 
-const store = (limit: number): string => `import { system } from 'detcd/system';
-  export default system({ name: 'mine', durationMs: 1000, *workload() {},
-    program(machine) { if (machine.random.below(10) >= ${limit}) throw new Error('too high'); return {}; } });`;
+const store = (limit: number): string => `import { callback, scenario } from 'detcd';
+  export default scenario({ name: 'mine', durationMs: 1000, *workload() {},
+    machines: { store: callback((machine) => { if (machine.random.below(10) >= ${limit}) throw new Error('too high'); return {}; }) } });`;
 const ownPackage = (limit: number): string =>
   project({ 'package.json': '{"name":"mine","version":"1.0.0"}', 'mine.mjs': store(limit) });
 

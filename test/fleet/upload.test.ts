@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { create } from 'tar';
 import { expect, it, onTestFinished } from 'vitest';
-import { Workshop } from '../../cli/fleet_builds.ts';
+import { Workshop } from '../../cli/fleet/builds.ts';
 import { detcdIn } from '../cli/run_here.ts';
 import { write } from '../package/installed.ts';
 import { project } from '../runtimes/node/project.ts';
@@ -33,6 +33,7 @@ it('removes secrets and run output at any depth, and keeps source code with simi
   const key = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' });
   const kept = {
     ...withContent('package.json src/env.ts src/secrets.ts src/runs/index.ts data/events.jsonl', '{}'),
+    ...withContent('src/env.d.ts src/token.ts env/data.json environment.md tokens.json', 'ghp_'),
     'pem.js': `text.startsWith('-----BEGIN PRIVATE KEY-----')`,
   };
   const removed = {
@@ -40,10 +41,13 @@ it('removes secrets and run output at any depth, and keeps source code with simi
       `.env .envrc a/b/.env.production a/PROD.ENV a/.npmrc .netrc a/id_ed25519 tls/server.key .aws/config
        a/.git/config gcp-credentials.json secrets/token terraform.tfstate node_modules/a/.env
        runs/a.js a/runs/log.txt out/trace.detcd out/timeline.html default.etcd/member/wal
-       team/postgres/PG_VERSION team/postgres/base/1`,
+       team/postgres/PG_VERSION team/postgres/base/1 prod.env.local prod.env.bak prod.env~ #.env#
+       env.production server.key.old token.txt auth.json .mcp.json .sentryclirc .pg_service.conf
+       local.settings.json`,
       marker,
     ),
     'project-1234.json': JSON.stringify({ key, marker }),
+    'deploy.js': `const token = 'ghp_${'a1B'.repeat(12)}';`,
     'profile.ini': `aws_secret_access_key = ${'a'.repeat(40)}`,
     'out/results.jsonl': JSON.stringify({ kind: 'detcd swarm', marker }),
   };

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { catalogue } from '../../scenarios/catalogue.ts';
-import { runScenario } from '../../sim/services/etcd/run.ts';
+import { runScenario } from '../../sim/run/run.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { testSeed } from '../seed.ts';
 
@@ -9,7 +9,7 @@ const seeds = { least: 8, most: 300 };
 
 function shown({ scenario, seed, verdict }: RunInfo): string {
   const first =
-    verdict.violations[0]?.sentence ?? verdict.checks.find(({ status }) => status !== 'passed')?.name;
+    verdict.violations[0]?.message ?? verdict.checks.find(({ status }) => status !== 'passed')?.id;
   return `${scenario} seed ${seed}: ${first ?? ''}`;
 }
 
@@ -35,7 +35,7 @@ describe('the canary', () => {
     const bugs = ['respond-before-fsync'] as const;
     const red: RunInfo[] = [];
     const namesClient = ({ verdict }: RunInfo): boolean =>
-      verdict.violations.some(({ sentence }) => /by c\d+ /.test(sentence));
+      verdict.violations.some(({ message }) => /by c\d+ /.test(message));
     for (let seed = 1; seed <= 50 && !red.some(namesClient); seed++) {
       const { info } = runScenario({ scenario, seed: String(seed), bugs });
       if (!info.verdict.passed) red.push(info);

@@ -1,28 +1,30 @@
 import { expect, it } from 'vitest';
 import { capacity, multiraftStories } from '../../scenarios/models/multiraft_stories.ts';
 import { applyCommand, type Range, splitOff } from '../../scenarios/models/percolator.ts';
-import { checkRecorded } from '../../sim/faults/check.ts';
-import { ownSystem } from '../../sim/runtimes/callback/run.ts';
 import { isThorough, runs } from '../runs.ts';
 import { withStoredFaults } from '../fault_schedules.ts';
+import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
+import { runScenario } from '../../sim/run/run.ts';
 
 it.each(multiraftStories)(
   '$name keeps what it promises; only snapshot isolation shows write skew',
   (scenario) => {
     const infos = Array.from(
       { length: runs(1, 12) },
-      (_, i) => ownSystem.run({ scenario, seed: String(i + 1), durationMs: runs(3000, 12_000) }).info,
+      (_, i) => runScenario({ scenario, seed: String(i + 1), durationMs: runs(3000, 12_000) }).info,
     );
     // Random faults do not always produce write skew. These do.
     if (scenario.name === 'multiraft-write-skew')
-      infos.push(ownSystem.run(withStoredFaults({ scenario, seed: '1', durationMs: 3000 })).info);
+      infos.push(runScenario(withStoredFaults({ scenario, seed: '1', durationMs: 3000 })).info);
     expect(infos.flatMap(({ verdict }) => verdict.violations)).toEqual([]);
     const lost = infos
       .flatMap(({ verdict }) => verdict.checks)
       .find(({ status }) => status === 'not promised');
-    expect(lost?.detail ?? '').toMatch(scenario.name === 'multiraft-write-skew' ? /^G2-item: / : /^$/);
+    expect(lost?.detail?.message ?? '').toMatch(
+      scenario.name === 'multiraft-write-skew' ? /^G2-item: / : /^$/,
+    );
     // The page opens it, though clients were crashed.
-    for (const info of infos) checkRecorded(info);
+    for (const info of infos) builtInFaults.checkRecorded(info);
   },
 );
 

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { redisStories } from '../../scenarios/models/redis_stories.ts';
-import type { SystemScenario } from '../../sim/runtimes/callback/port.ts';
-import { ownSystem } from '../../sim/runtimes/callback/run.ts';
+import type { ModelScenario } from '../../scenarios/models/model_scenario.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { Kind, ownMessageTypes } from '../../sim/trace/kinds.ts';
 import { isThorough, runs } from '../runs.ts';
 import { withStoredFaults } from '../fault_schedules.ts';
+import { runScenario } from '../../sim/run/run.ts';
 
-function storyOf(name: string): SystemScenario {
+function storyOf(name: string): ModelScenario {
   const story = redisStories.find((each) => each.name === name);
   if (story === undefined) throw new Error(`no story ${name}`);
   return story;
@@ -20,18 +20,14 @@ function lostIn(name: string, seeds: number, durationMs?: number): number {
     const { verdict } = run(name, String(seed), durationMs).info;
     expect(verdict.violations, `${name}, seed ${seed}`).toEqual([]);
     const check = verdict.checks.find(({ status }) => status === 'not promised');
-    lost += Number(
-      /^(\d+) of \d+ acknowledged writes are gone/.exec(
-        check?.detail ?? '0 of 0 acknowledged writes are gone',
-      )?.[1],
-    );
+    if (check !== undefined) lost += Number(check.detail?.fields['lost']);
   }
   return lost;
 }
 
 function run(name: string, seed: string, durationMs?: number): RunFile {
   const sizes = durationMs === undefined ? {} : { durationMs };
-  return ownSystem.run({ scenario: storyOf(name), seed, clients: 2, ...sizes });
+  return runScenario({ scenario: storyOf(name), seed, clients: 2, ...sizes });
 }
 
 function sent({ info, trace }: RunFile, type: string): number {
@@ -44,12 +40,12 @@ function sent({ info, trace }: RunFile, type: string): number {
 
 describe('Redis with Sentinel', () => {
   it('loses acknowledged writes in a failover; who stayed with the majority needs no whole copy', () => {
-    const file = ownSystem.run(
+    const file = runScenario(
       withStoredFaults({ scenario: storyOf('redis-failover'), seed: '1', clients: 2, durationMs: 12_000 }),
     );
     const [check] = file.info.verdict.checks;
     expect(check?.status).toBe('not promised');
-    expect(check?.detail).toMatch(
+    expect(check?.detail?.message).toMatch(
       /^\d+ of \d+ acknowledged writes are gone: c\d's \d+ to \d+, acknowledged from /,
     );
     expect(file.info.verdict.passed).toBe(true);

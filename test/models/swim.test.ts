@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { suspicionMs } from '../../scenarios/models/swim.ts';
 import { swimStories } from '../../scenarios/models/swim_stories.ts';
-import { ownSystem } from '../../sim/runtimes/callback/run.ts';
 import { detcdHere } from '../cli/run_here.ts';
 import { isThorough, runs } from '../runs.ts';
+import { runScenario } from '../../sim/run/run.ts';
 
 const seeds = Array.from({ length: runs(1, 100) }, (_, i) => String(i + 1));
 
@@ -11,8 +11,8 @@ describe('membership by gossip keeps its promises', () => {
   it.each(swimStories)('$name', (scenario) => {
     const reached = new Set<string>();
     for (const seed of seeds) {
-      const { info } = ownSystem.run({ scenario, seed });
-      expect([seed, ...info.verdict.violations.map(({ sentence }) => sentence)]).toEqual([seed]);
+      const { info } = runScenario({ scenario, seed });
+      expect([seed, ...info.verdict.violations.map(({ message }) => message)]).toEqual([seed]);
       for (const each of info.sometimes) if (each.reached) reached.add(each.goal);
     }
     expect(reached.size).toBe(scenario.sometimes.length);

@@ -1,19 +1,19 @@
 import { describe, expect, it } from 'vitest';
 import { zookeeperStories } from '../../scenarios/models/zookeeper_stories.ts';
-import { ownSystem } from '../../sim/runtimes/callback/run.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { runs } from '../runs.ts';
+import { runScenario } from '../../sim/run/run.ts';
 
 function run(name: string, seed: number, durationMs = runs(1000, 20_000)): RunInfo {
   const scenario = zookeeperStories.find((story) => story.name === name);
   if (scenario === undefined) throw new Error(`no story ${name}`);
-  return ownSystem.run({ scenario, seed: String(seed), durationMs }).info;
+  return runScenario({ scenario, seed: String(seed), durationMs }).info;
 }
 
 const seeds = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
-const broken = ({ verdict }: RunInfo): string[] => verdict.violations.map(({ sentence }) => sentence);
+const broken = ({ verdict }: RunInfo): string[] => verdict.violations.map(({ message }) => message);
 const lost = ({ verdict }: RunInfo): string =>
-  verdict.checks.find(({ status }) => status === 'not promised')?.detail ?? '';
+  verdict.checks.find(({ status }) => status === 'not promised')?.detail?.message ?? '';
 
 describe('ZooKeeper keeps what it promises', () => {
   it.each(['zookeeper', 'zookeeper-power', 'zookeeper-lock'])('%s', (name) => {
@@ -28,9 +28,9 @@ describe('what ZooKeeper does not promise is found, and told in words', () => {
   it.each([
     [
       'zookeeper-reads',
-      /stale, which is legal: at \S+ ms c\d read \/a as of \d+\.\d+, though \d+\.\d+ had been/,
+      /stale, which is legal: at \S+ m?s c\d read \/a as of \d+\.\d+, though \d+\.\d+ had been/,
     ],
-    ['zookeeper-watches', /was told once of a change, and at \S+ ms read version \d+/],
+    ['zookeeper-watches', /was told once of a change, and at \S+ m?s read version \d+/],
     ['zookeeper-lock-herd', /^a herd: each of \d+ releases woke [4-7]\.\d clients/],
   ])('%s', (name, sentence) => {
     expect(seeds(20).some((seed) => sentence.test(lost(run(name, seed))))).toBe(true);

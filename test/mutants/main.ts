@@ -9,23 +9,37 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { dirname, join, resolve as absolute } from 'node:path';
 import { allStories, catalogue } from '../../scenarios/catalogue.ts';
-import { flagInteger, flagText, parseFlags, print } from '../../cli/command.ts';
-import { UsageError } from '../../sim/api/errors.ts';
+import { CommanderError } from 'commander';
+import { integer } from '../../cli/shared/flags.ts';
+import { CliCommand, print } from '../../cli/shared/command.ts';
+import { UsageError } from '../../sim/base/usage_error.ts';
 import { afterRunning } from '../../sim/api/swarm_runs.ts';
 import { buildProgram, byHand, draw, type Mistake, rooms, withSwitches } from './mistakes.ts';
 import type { Ran, Run } from './runner.ts';
 
-const usage = `usage: npm run mutants [-- WORDS...] [--by-hand] [--sample N] [--seed S] [--runs N] [--tries N] [--jobs J]
+const positive = integer(1, 100_000);
+const commandLine = new CliCommand('npm run mutants --')
+  .description('Mutates core, and reports which mutants the swarm finds.')
+  .argument('[WORDS...]', 'only directories or hand-made mutants with one of these in their path or name')
+  .option('--by-hand', 'the mutants of test/mutants/by_hand.json instead of a sample')
+  .option('--sample <N>', 'mutants to draw', positive, 300)
+  .option('--seed <S>', 'the seed of the sample', '1')
+  .option('--runs <N>', "the swarm's first N runs", positive, 300)
+  .option(
+    '--tries <N>',
+    'runs to try of those that a mutant affects; if one diverges, also one per other scenario',
+    positive,
+    20,
+  )
+  .option('--pack <DIR>', 'only pack the sample for `detcd fleet submit --build DIR --seeds RUNS`')
+  .option('--jobs <J>', 'processes at a time', positive, availableParallelism())
+  .exitOverride();
 
-Makes mistakes in core, and tells which of them the swarm finds. WORDS: only rooms, or mistakes by hand, that have one of them in their path or name.
-
-  --by-hand    those of test/mutants/by_hand.json, in place of a sample
-  --sample N   so many mistakes (default 300), drawn from --seed (default 1)
-  --runs N     the swarm's first N runs (default 300)
-  --tries N    of these, a drawn mistake is tried in N in which it changes something (default 20); if one of them goes
-               another way, also in one of each other story
-  --pack DIR   try none: make the sample a build for \`detcd fleet submit --build DIR --seeds RUNS\`
-  --jobs J     processes at a time (default: the machine's cores)`;
+type Flags = Record<'sample' | 'runs' | 'tries' | 'jobs', number> & {
+  byHand?: true;
+  seed: string;
+  pack?: string;
+};
 
 const runMsMax = 60_000;
 
@@ -45,8 +59,8 @@ class Runner {
         resolve(ran);
       };
       const lose = (check: string) => () => end({ check, digest: '', reached: [], differed: [], surely: [] });
-      const stopWaiting = afterRunning(runMsMax, lose('the run did not end'));
-      this.child.on('message', end).on('exit', lose('the run threw')).send(run);
+      const stopWaiting = afterRunning(runMsMax, lose('run/terminates'));
+      this.child.on('message', end).on('exit', lose('run/no-exception')).send(run);
     });
   }
 
@@ -187,20 +201,9 @@ function printScore(): void {
 }
 
 async function main(folder: string): Promise<void> {
-  const text = { type: 'string' } as const;
-  const parsed = parseFlags('mutants', process.argv.slice(2), {
-    'by-hand': { type: 'boolean' },
-    sample: text,
-    seed: text,
-    runs: text,
-    tries: text,
-    jobs: text,
-    pack: text,
-  });
-  if (parsed.values['help'] === true) return print(usage);
-  const number = (flag: string, usual: number): number => flagInteger(parsed, flag, 1, 100_000) ?? usual;
-  const campaign = { folder, runs: number('runs', 300), jobs: number('jobs', availableParallelism()) };
-  const words = parsed.positionals;
+  const flags = commandLine.parse().opts<Flags>();
+  const campaign = { folder, runs: flags.runs, jobs: flags.jobs };
+  const words = commandLine.args;
   const chosen = <Item>(items: readonly Item[], nameOf: (item: Item) => string): Item[] => {
     const some = items.filter(
       (item) => words.length === 0 || words.some((word) => nameOf(item).includes(word)),
@@ -208,15 +211,15 @@ async function main(folder: string): Promise<void> {
     if (some.length > 0) return some;
     throw new UsageError(`expected a part of a path, such as raft or storage/wal, got "${words.join(' ')}"`);
   };
-  const sample = () => draw(chosen(rooms, String), number('sample', 300), flagText(parsed, 'seed') ?? '1');
-  const out = flagText(parsed, 'pack');
+  const sample = () => draw(chosen(rooms, String), flags.sample, flags.seed);
+  const out = flags.pack;
   if (out !== undefined) return pack(await sample(), absolute(out));
-  if (parsed.values['by-hand'] === true)
+  if (flags.byHand === true)
     await tryByHand(
       chosen(byHand(), ({ file, name }) => `${file} ${name}`),
       campaign,
     );
-  else await trySample(await sample(), number('tries', 20), campaign);
+  else await trySample(await sample(), flags.tries, campaign);
   printScore();
 }
 
@@ -224,9 +227,9 @@ const programs = mkdtempSync(join(tmpdir(), 'detcd-mutants-'));
 try {
   await main(programs);
 } catch (error) {
-  if (!(error instanceof UsageError)) throw error;
-  process.stderr.write(`${error.message}\n`);
-  process.exitCode = 2;
+  if (error instanceof UsageError) process.stderr.write(`${error.message}\n`);
+  else if (!(error instanceof CommanderError)) throw error;
+  process.exitCode = error instanceof CommanderError && error.exitCode === 0 ? 0 : 2;
 } finally {
   rmSync(programs, { recursive: true, force: true });
 }

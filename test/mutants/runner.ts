@@ -1,8 +1,8 @@
 /** The mutated program: a process with one mistake switched on, or none (-1), that makes the runs which it is told to. */
 import { counts } from './switch.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { runScenario } from '../../scenarios/any_run.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
 
 export interface Run {
   readonly scenario: string;
@@ -23,8 +23,8 @@ const atStart = structuredClone(counts);
 
 process.on('message', ({ scenario, seed }: Run) => {
   Object.assign(counts, structuredClone(atStart));
-  const { verdict, digest } = runScenario({ scenario: findScenario(scenario) as Scenario, seed }).info;
-  const check = verdict.passed ? null : (verdict.violations[0]?.check ?? 'a check is undecided');
+  const { verdict, digest } = runScenario({ scenario: findScenario(scenario) as EtcdScenario, seed }).info;
+  const check = verdict.passed ? null : (verdict.violations[0]?.id ?? 'a check is undecided');
   process.send?.({
     check,
     digest,

@@ -2,6 +2,10 @@
 import './switch.ts';
 import { isMainThread } from 'node:worker_threads';
 
-if (isMainThread)
-  process.exitCode = await (await import('../../cli/swarm.ts')).swarm.run(process.argv.slice(3));
-else await import('../../sim/api/swarm_thread.ts');
+if (isMainThread) {
+  const { defineSwarm } = await import('../../cli/commands/swarm.ts');
+  const { CliCommand } = await import('../../cli/shared/command.ts');
+  const command = new CliCommand('swarm');
+  defineSwarm(command);
+  process.exitCode = await command.execute(process.argv.slice(3));
+} else await import('../../sim/api/swarm_thread.ts');

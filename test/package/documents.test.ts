@@ -276,6 +276,11 @@ it('the test that README.md shows is the one that `npm run example` runs', () =>
   );
 });
 
+it('docs/EXTENDING.md shows the files of examples/service', () => {
+  for (const name of ['server.ts', 'service.ts', 'logins.ts'])
+    expect(read('docs/EXTENDING.md')).toContain(`// ${name}\n${read(`examples/service/${name}`)}`);
+});
+
 const serves = (path: string): boolean => /^(?:npx detcd serve|\$ etcd) /m.test(read(path));
 const toFollow = documents.filter(
   (path) =>

@@ -19,10 +19,9 @@ export const typeScriptProject = {
   'program.ts': `import { format } from 'node:util';
     enum Status { Ready = 'ready' }
     console.log(format('%s', Status.Ready));`,
-  'scenario.ts': `import { unique } from 'detcd';
-    import type { Programs } from 'detcd/programs';
-    export default { machines: { a: { program: './program.ts' } }, *story() {},
-      check: ({ notes }) => notes('ready').length > 0 && unique([1]) } satisfies Programs;`,
+  'scenario.ts': `import { node, scenario, unique } from 'detcd';
+    export default scenario({ machines: { a: node('./program.ts') }, *nemesis() {},
+      check: ({ logs }) => logs('ready').length > 0 && unique([1]) });`,
 };
 
 export function setup(): () => void {

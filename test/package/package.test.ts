@@ -34,6 +34,13 @@ describe('installed alone', () => {
     });
   });
 
+  it('has a browser entry point that imports nothing from Node', async () => {
+    write(alone(), { 'browser.mjs': `export { callback, etcd, scenario } from 'detcd';` });
+    const rolldown = join(equipped(), 'node_modules/.bin/rolldown');
+    expect((await sh(`${rolldown} browser.mjs --platform browser --file out.js`, alone())).code).toBe(0);
+    expect(readFileSync(join(alone(), 'out.js'), 'utf8').match(/^import .*/gm)).toBe(null);
+  });
+
   it('has source maps that lead a stack trace to the TypeScript sources', async () => {
     write(alone(), { 'throws.mjs': `import { run } from 'detcd'; run('no-such-scenario');` });
     const { output } = await sh('node --enable-source-maps throws.mjs', alone());
@@ -45,8 +52,9 @@ describe('installed alone', () => {
   it('runs a program beside etcd', async () => {
     write(alone(), {
       'get.cjs': `fetch('http://etcd:2379/version').then((answer) => answer.text()).then(console.log);`,
-      'get.mjs': `export default { etcd: { members: 1 }, machines: { a: { program: './get.cjs' } }, *story() {},
-        check: ({ notes }) => notes().some(({ text }) => text.includes('etcdserver')) };`,
+      'get.mjs': `import { etcd, node } from 'detcd';
+        export default { machines: { etcd: etcd({ members: 1 }), a: node('./get.cjs') }, *nemesis() {},
+        check: ({ logs }) => logs().some(({ text }) => text.includes('etcdserver')) };`,
     });
     expect((await sh('npx detcd run get.mjs', alone())).output).toContain('PASSED');
   });
@@ -79,6 +87,50 @@ describe('installed alone', () => {
   });
 });
 
+const invoiceTest = `import { etcd, node, unique } from 'detcd';
+import { simTest } from 'detcd/vitest';
+
+simTest('an invoice is charged once', {
+  machines: {
+    etcd: etcd({ members: 3 }),
+    worker: node('./worker.ts', { count: 3, env: { ETCD: 'etcd:2379' } }),
+  },
+  seeds: 200,
+  check: ({ logs }) => unique(logs('charged'), 'invoice'),
+});
+`;
+
+/** The leader charges an invoice and then records that. A fault between the two makes the next leader repeat it. */
+const invoiceWorker = `import { setTimeout as sleep } from 'node:timers/promises';
+import { Etcd3 } from 'etcd3';
+
+process.on('uncaughtException', () => process.exit(1));
+const etcd = new Etcd3({ hosts: process.env.ETCD ?? '' });
+await etcd.election('biller', 2).campaign(process.env.HOSTNAME ?? '').wait();
+for (;;) {
+  const invoice = ((await etcd.get('charged').number()) ?? 0) + 1;
+  await sleep(300);
+  console.log('charged', { invoice });
+  await etcd.put('charged').value(invoice);
+}
+`;
+
+it('the introductory example compiles, finds the double charge and shrinks it', async () => {
+  const folder = join(equipped(), 'invoices');
+  write(folder, {
+    'package.json': '{ "type": "module" }',
+    'invoice.test.ts': invoiceTest,
+    'worker.ts': invoiceWorker,
+  });
+  const tsc = 'npx tsc --noEmit --strict --skipLibCheck --module nodenext invoice.test.ts';
+  expect(await sh(tsc, folder)).toEqual({ code: 0, output: '' });
+  const { code, output } = await sh('npx vitest run', folder);
+  expect(output).toMatch(
+    /scenario\/check \(invoice\.test\.ts:10\): invoice \d+ came twice[^]*will do:[^]*timeline\.html/,
+  );
+  expect(code).toBe(1);
+});
+
 describe.concurrent.for([
   ['vitest', 'detcd/vitest', 'npx vitest run'],
   ['jest', 'detcd', 'NODE_OPTIONS=--experimental-vm-modules npx jest'],
@@ -89,9 +141,10 @@ describe.concurrent.for([
     write(folder, {
       'package.json': '{}',
       'twice.js': `console.log('id', { id: Math.random() < 0.5 });`,
-      'ids.test.mjs': `import { simTest, unique } from '${from}';
-        simTest("ids (don't) repeat?", { machines: { a: { program: './twice.js', count: 2 } }, *story() {}, seeds: 20,
-          check: ({ notes }) => unique(notes('id').map(({ id }) => id)) });`,
+      'ids.test.mjs': `import { node, unique } from 'detcd';
+        import { simTest } from '${from}';
+        simTest("ids (don't) repeat?", { machines: { a: node('./twice.js', { count: 2 }) }, *nemesis() {}, seeds: 20,
+          check: ({ logs }) => unique(logs('id'), 'id') });`,
     });
     const first = await sh(command, folder);
     expect(first).toEqual({ code: 1, output: expect.stringContaining('came twice') });

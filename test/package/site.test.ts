@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { chromium } from 'playwright-core';
 import { expect, it, onTestFinished } from 'vitest';
-import { headersOf } from '../../cli/view.ts';
+import { headersOf } from '../../cli/shared/viewer_files.ts';
 import { chromiumPath, missingBrowser } from '../browser/chromium.ts';
 import { hasOracle } from '../oracle.ts';
 import { root } from '../tidy/sources.ts';

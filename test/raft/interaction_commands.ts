@@ -11,7 +11,8 @@ import {
   makeConfChangeV2,
 } from '../../core/raft/membership.ts';
 import { makeProp, makeSnap, MessageType, messageTypeName } from '../../core/raft/message.ts';
-import { describeProgress, isVoter } from '../../core/raft/progress.ts';
+import { describeProgress } from '../../core/raft/progress.ts';
+import { isVoter } from '../../core/raft/quorum.ts';
 import { type Argument, argumentOf, type TranscriptCase } from './datadriven.ts';
 import { describeMessage, describeRole } from './describe.ts';
 import {

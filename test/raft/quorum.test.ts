@@ -8,7 +8,7 @@ import {
   majorityCommittedIndex,
   majorityVoteResult,
   type VoteResult,
-} from '../../core/raft/progress.ts';
+} from '../../core/raft/quorum.ts';
 
 const ids = fc.uniqueArray(fc.integer({ min: 1, max: 9 }), { maxLength: 7 }) as fc.Arbitrary<NodeId[]>;
 const idTexts = fc.integer({ min: 1, max: 9 }).map(String);

@@ -1,11 +1,6 @@
 import { compareNumbers } from '../../core/base/bytes.ts';
 import type { NodeId } from '../../core/base/ids.ts';
-import {
-  jointCommittedIndex,
-  jointIds,
-  jointVoteResult,
-  type JointVoters,
-} from '../../core/raft/progress.ts';
+import { jointCommittedIndex, jointIds, jointVoteResult, type JointVoters } from '../../core/raft/quorum.ts';
 import { type Argument, argumentOf, type TranscriptCase } from './datadriven.ts';
 
 /** Voters as they are written: sorted and without repetitions only where it matters. */

@@ -94,7 +94,7 @@ export class SafetyJudge {
     if (index < leader.first) return;
     if (leader.log.get(index) === entryTerm) return;
     const what = `leader ${leader.id} of term ${term} lacks the committed entry ${entryTerm}/${index}`;
-    this.fail('leader completeness', what);
+    this.fail('raft/leader-completeness', what);
   }
 
   /**
@@ -121,7 +121,7 @@ export class SafetyJudge {
       const known = this.slots.get(key);
       if (known === undefined) this.slots.set(key, content);
       else if (known !== content)
-        this.fail('log matching', `${key} at ${id}: ${content}, elsewhere ${known}`);
+        this.fail('raft/log-matching', `${key} at ${id}: ${content}, elsewhere ${known}`);
       before = entry.term;
     }
     seen.raw = raw;
@@ -141,7 +141,7 @@ export class SafetyJudge {
     const known = this.committed.get(index);
     if (known !== undefined && known[0] !== term) {
       const what = `${id} commits ${term}/${index}, ${known[0]}/${index} was committed before`;
-      this.fail('state machine safety', what);
+      this.fail('raft/state-machine-safety', what);
     }
     if (known !== undefined && known[1] <= knownIn) return;
     this.committed.set(index, [term, knownIn]);
@@ -154,7 +154,8 @@ export class SafetyJudge {
   applied(index: number, digest: string): void {
     const known = this.appliedDigests.get(index);
     if (known === undefined) this.appliedDigests.set(index, digest);
-    else if (known !== digest) this.fail('state machine safety', `${index}: ${digest}, elsewhere ${known}`);
+    else if (known !== digest)
+      this.fail('raft/state-machine-safety', `${index}: ${digest}, elsewhere ${known}`);
   }
 
   /** Consecutive configurations differ by one voter at most, or are halves of a joint one. */

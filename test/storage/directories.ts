@@ -5,7 +5,7 @@ import { fromText } from '../../core/base/bytes.ts';
 import { ReadOnlyDisk } from '../../core/serve/host/disk.ts';
 import { keyRange, type KeyValue } from '../../core/store/mvcc/revision.ts';
 import type { MvccStore } from '../../core/store/mvcc/store.ts';
-import { examine, readDirectory } from '../../cli/import_directory.ts';
+import { examine, readDirectory } from '../../cli/data_directory/import_directory.ts';
 import type { Cluster } from '../../sim/services/etcd/cluster.ts';
 import type { ImportedDirectory } from '../../sim/services/etcd/world.ts';
 import type { DiskImage } from '../../sim/world/disk/image.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { longWayBack } from '../../scenarios/etcd/long_way_back.ts';
 import { majorityCrash } from '../../scenarios/etcd/majority_crash.ts';
-import { openRun } from '../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { openRun } from '../../sim/run/run.ts';
+import { clusterOf, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { imageAfterCrash } from '../../sim/world/disk/image.ts';
 import { RandomStream } from '../../sim/world/random.ts';
 import { hasEtcd } from '../etcd_process.ts';
@@ -12,15 +12,15 @@ import { newDirectory, startOn } from './directories_in_use.ts';
 const samples = 40;
 
 /** Runs a scenario to its end and leaves a member's directory as a killed process would. */
-function leave(scenario: Scenario, seed: string, durationMs: number, directory: string) {
+function leave(scenario: EtcdScenario, seed: string, durationMs: number, directory: string) {
   const run = openRun({ scenario, seed, durationMs });
   run.finish();
-  const disk = run.cluster.processes[1]?.disk;
+  const disk = clusterOf(run).processes[1]?.disk;
   if (disk === undefined) throw new Error('there is an n2');
   // What was written is kept: that an entry is committed is not synced, and a member that goes on alone drops what it does not
   // know to be committed.
   writeImage(imageAfterCrash(disk, 'keep', new RandomStream('crash')), directory);
-  return contentsOfStore(storeOf(run.cluster, 2), samples);
+  return contentsOfStore(storeOf(clusterOf(run), 2), samples);
 }
 
 describe.skipIf(!hasEtcd)('a directory that a simulated member wrote', () => {
@@ -51,6 +51,6 @@ describe.skipIf(!hasEtcd)('a directory that a simulated member wrote', () => {
       imported: [importDirectory(directory)],
     });
     run.runUntil(60_000_000);
-    expect(contentsOfStore(storeOf(run.cluster, 1), samples)).toEqual(theirs);
+    expect(contentsOfStore(storeOf(clusterOf(run), 1), samples)).toEqual(theirs);
   });
 });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { longWayBack } from '../../scenarios/etcd/long_way_back.ts';
-import { type OpenRun, openRun } from '../../sim/services/etcd/run.ts';
+import { openRun, type Run } from '../../sim/run/run.ts';
 import type { CrashMode } from '../../sim/world/disk/faults.ts';
 import { imageAfterCrash } from '../../sim/world/disk/image.ts';
 import { RandomStream } from '../../sim/world/random.ts';
@@ -14,12 +14,13 @@ import {
   writeImage,
 } from './directories.ts';
 import { newDirectory, startOn } from './directories_in_use.ts';
+import { clusterOf } from '../../sim/services/etcd/service.ts';
 
 const samples = 60;
 const base64 = (text: string): string => Buffer.from(text).toString('base64');
 
 /** Opens a directory in a simulated member alone, before anything is written. */
-function open(directory: string, seed: string): OpenRun {
+function open(directory: string, seed: string): Run {
   const imported = [importDirectory(directory)];
   const run = openRun({
     scenario: longWayBack,
@@ -33,13 +34,13 @@ function open(directory: string, seed: string): OpenRun {
   return run;
 }
 
-function leave(run: OpenRun, member: number, mode: CrashMode): { contents: Contents; directory: string } {
+function leave(run: Run, member: number, mode: CrashMode): { contents: Contents; directory: string } {
   run.finish();
-  const disk = run.cluster.processes[member - 1]?.disk;
+  const disk = clusterOf(run).processes[member - 1]?.disk;
   if (disk === undefined) throw new Error(`there is no n${member}`);
   const directory = newDirectory();
   writeImage(imageAfterCrash(disk, mode, new RandomStream('crash')), directory);
-  return { contents: contentsOfStore(storeOf(run.cluster, member), samples), directory };
+  return { contents: contentsOfStore(storeOf(clusterOf(run), member), samples), directory };
 }
 
 describe.skipIf(!hasEtcd)('one directory, two programs', () => {
@@ -62,7 +63,7 @@ describe.skipIf(!hasEtcd)('one directory, two programs', () => {
       const theirs = await contentsOfEtcd(etcd, samples);
       await etcd.stop(round === 2 ? 'SIGKILL' : 'SIGTERM');
       const run = open(directory, `cycle${round}`);
-      expect(contentsOfStore(storeOf(run.cluster, 1), samples)).toEqual(theirs);
+      expect(contentsOfStore(storeOf(clusterOf(run), 1), samples)).toEqual(theirs);
       ({ contents, directory } = leave(run, 1, round === 1 ? 'drop' : 'keep'));
       expect(contents.revision).toBeGreaterThan(theirs.revision);
     }
@@ -115,6 +116,6 @@ describe.skipIf(!hasEtcd)('one directory, two programs', () => {
       imported: [imported],
     });
     run.runUntil(100_000_000);
-    expect(contentsOfStore(storeOf(run.cluster, 1), 3)).toEqual(theirs);
+    expect(contentsOfStore(storeOf(clusterOf(run), 1), 3)).toEqual(theirs);
   });
 });

@@ -6,7 +6,8 @@ import { allStories, unlisted } from '../../scenarios/catalogue.ts';
 import { kindSchemas, roleNames } from '../../sim/trace/kinds.ts';
 import { groupNames, plainName } from '../viz/page_model.ts';
 import { root } from './sources.ts';
-import { textsOfSources, translationGaps } from './texts.ts';
+import { idsOfSources, textsOfSources, translationGaps } from './texts.ts';
+import { chineseById } from '../viz/translated.ts';
 
 const sectionsOf = (language: string): Record<string, Record<string, string>> =>
   JSON.parse(readFileSync(join(root, `viz/languages/${language}.json`), 'utf8')) as Record<
@@ -18,8 +19,8 @@ const sectionsOf = (language: string): Record<string, Record<string, string>> =>
 function textsOfStories(): string[] {
   const { stories: _, ...others } = sectionsOf('zh');
   return [
-    ...[...allStories, ...unlisted].flatMap(({ sentence, sometimes }) => [
-      sentence,
+    ...[...allStories, ...unlisted].flatMap(({ description, sometimes }) => [
+      description,
       ...sometimes.map(({ goal }) => goal),
     ]),
     ...plantedBugs.flatMap((bug) => [
@@ -28,7 +29,6 @@ function textsOfStories(): string[] {
       bug.versions,
       bug.cause,
       bug.guarantee,
-      bug.check,
       bug.missed,
       bug.lesson,
     ]),
@@ -43,17 +43,25 @@ function textsOfStories(): string[] {
 
 const found = { ...textsOfSources(), stories: textsOfStories() };
 
+const { messages, properties } = idsOfSources();
+const templates = new Map(messages.map(({ id, template }) => [id, template]));
+const byId = chineseById();
+
 // The viewer falls back to English, so gaps in a translation are listed and never fail.
 afterAll(() => {
   const chinese = sectionsOf('zh');
-  const gaps = (['page', 'lessons', 'simulator', 'stories'] as const).flatMap((section) =>
+  const gaps = (['page', 'lessons', 'stories'] as const).flatMap((section) =>
     translationGaps(found[section], chinese[section] ?? {}).map((gap) => ({ section, ...gap })),
   );
   const names = [...roleNames, ...kindSchemas.map(({ name }) => name), ...groupNames].map(plainName);
   const missingNames = names
     .filter((name) => Object.values(chinese).every((texts) => !Object.hasOwn(texts, name)))
     .map((english) => ({ section: 'pieces', kind: 'missing', english }));
-  const lines = [...gaps, ...missingNames].map(
+  const idGaps = translationGaps([...templates.keys(), ...properties], byId).map((gap) => ({
+    section: 'zh/*.json',
+    ...gap,
+  }));
+  const lines = [...gaps, ...idGaps, ...missingNames].map(
     ({ section, kind, english }) => `  ${kind} in "${section}": ${JSON.stringify(english)}\n`,
   );
   process.stdout.write(`viz/languages/zh.json: ${lines.length} missing or unused\n${lines.join('')}`);
@@ -65,6 +73,18 @@ it('finds missing, empty and unused translations', () => {
     { kind: 'missing', english: 'empty' },
     { kind: 'unused', english: 'old' },
   ]);
+});
+
+it('gives each message id one template, and no property the id of a message', () => {
+  expect(templates.has('raft/two-leaders')).toBe(true);
+  expect(messages.filter(({ id, template }) => templates.get(id) !== template)).toEqual([]);
+  expect(properties.filter((id) => templates.has(id))).toEqual([]);
+});
+
+it('uses the same fields in a translation as in its template', () => {
+  const fieldsIn = (text: string) => new Set(text.match(/(?<=\{)\w+(?=[,}])/g));
+  for (const [id, template] of templates)
+    expect.soft(fieldsIn(byId[id] ?? template), id).toEqual(fieldsIn(template));
 });
 
 it('English has plurals for texts that exist', () => {

@@ -32,8 +32,7 @@ function literalsOf({ path, text: code }: Source): Literal[] {
     const node = value as Node;
     if (node.type === 'TSLiteralType') return;
     const text = textOf(node);
-    // Checkers of objects leave `{}` for the operation.
-    if (text !== null) found.push({ text: text.replace('{}', '{it}'), within });
+    if (text !== null) found.push({ text, within });
     const inner = Array.isArray(value) ? within : [node, ...within];
     for (const child of Object.values(node)) visit(child, inner);
   };
@@ -58,23 +57,9 @@ const isForAuthors = ({ within }: Literal): boolean =>
       /^(?:assert\w*|unreachable|\w*Error)$/.test(nameOf(node['callee'])),
   );
 
-/** A word with a blank beside it, which no name has. */
-const isProse = ({ text }: Literal): boolean =>
-  /(?:^|[ (])[A-Za-z]{2,}[,:;]? | (?!ms\b)[a-z]{2,}\b/.test(text) && !/^(?:<|\{ )/.test(text);
-
-/** Where the sentences of violations and the words of faults are made. */
-const judging =
-  /^scenarios\/workloads\/|^sim\/(?:checkers\/(?!history\/)|(?:etcd\/(?:answers|audit|observation|invariants|cluster|conduct|liveness|quorums|finale|history_verdict|run)|system\/(?:run|world)|programs\/run|faults\/(?:clock|process|disk|network|client))\.ts)/;
-
-/** A worker has no catalogue, so what it throws at a link or a file that it can't use is matched like a violation. */
-const refusing =
-  /^viz\/(?:worker|model|live)\/|^sim\/(?:trace\/(?:codec|json_lines|run_info)|faults\/check|etcd\/knobs)\.ts/;
-const isThrown = ({ within }: Literal): boolean =>
-  within.some((node) => node.type === 'ThrowStatement' || nameOf(node['callee']).endsWith('Error'));
-
 const unique = (literals: readonly Literal[]): string[] => [...new Set(literals.map(({ text }) => text))];
 
-export function textsOfSources(): Record<'page' | 'lessons' | 'simulator' | 'unmarked', string[]> {
+export function textsOfSources(): Record<'page' | 'lessons' | 'unmarked', string[]> {
   const all = sources();
   const of = (isMeant: (path: string) => boolean): Literal[] =>
     all.filter(({ path }) => isMeant(path)).flatMap(literalsOf);
@@ -85,12 +70,6 @@ export function textsOfSources(): Record<'page' | 'lessons' | 'simulator' | 'unm
   return {
     page: unique(page.filter(isMarked)),
     lessons: unique(lessons.filter(isText)),
-    simulator: unique([
-      ...of((path) => judging.test(path)).filter((each) => isProse(each) && !isForAuthors(each)),
-      ...of((path) => refusing.test(path)).filter(
-        (each) => isProse(each) && isThrown(each) && !isMarked(each),
-      ),
-    ]),
     unmarked: unique(
       [...page.filter((each) => !isMarked(each)), ...lessons.filter((each) => !isText(each))].filter(
         (each) =>
@@ -98,6 +77,22 @@ export function textsOfSources(): Record<'page' | 'lessons' | 'simulator' | 'unm
       ),
     ),
   };
+}
+
+/** The id and template of every `msg` call in the product, and the id of every property. */
+export function idsOfSources(): { messages: { id: string; template: string }[]; properties: string[] } {
+  const literals = sources()
+    .filter(({ path, text }) => /^(?:sim|scenarios|cli|viz)\//.test(path) && /\bmsg\(|guarantee/.test(text))
+    .flatMap(literalsOf);
+  const messages = literals.flatMap(({ text: id, within: [call] }) => {
+    if (nameOf(call?.['callee']) !== 'msg') return [];
+    const [first, template] = ((call?.['arguments'] ?? []) as Node[]).map(textOf);
+    return first === id && typeof template === 'string' ? [{ id, template }] : [];
+  });
+  const properties = literals.filter(
+    ({ text, within: [parent] }) => nameOf(parent?.['key']) === 'id' && /^[\w-]+\/[\w-]+$/.test(text),
+  );
+  return { messages, properties: unique(properties) };
 }
 
 /** Compares the English texts in the sources with one section of a translation. */

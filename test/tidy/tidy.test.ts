@@ -5,9 +5,16 @@ import { importsOf, type Source, sources } from './sources.ts';
 const all = sources();
 const inRoom = (source: Source, ...roomsOf: string[]): boolean =>
   roomsOf.some((room) => source.path.startsWith(room));
+const nodeOnly = [
+  'core/serve/',
+  'sim/runtimes/node/',
+  'sim/services/etcd/gateway/',
+  'sim/services/redis/',
+  'sim/api/',
+];
 const isDeterministic = (source: Source): boolean =>
   inRoom(source, 'core/', 'sim/', 'scenarios/') &&
-  !inRoom(source, 'core/serve/', 'sim/runtimes/node/', 'cli/');
+  (inRoom(source, 'sim/api/pure/') || !inRoom(source, ...nodeOnly));
 
 /** Floors of core/, lowest first: a file may import from its own floor's room and from lower floors. */
 const coreFloors = [
@@ -22,19 +29,15 @@ const coreFloors = [
 ];
 
 /** What of core every room of sim may know: no etcd server, no client, and of raft only the message names. */
-const sharedCore =
-  /^core\/(raft\/message_names\.ts$|base\/|api\/|ports\.ts$|limits\.ts$|bugs\.ts$|version\.ts$)/;
+const sharedCore = /^core\/(raft\/message_names\.ts$|base\/|ports\.ts$|limits\.ts$|version\.ts$)/;
 
-/** Rooms of sim/, lowest first. */
-const simStoreys = [
-  ['sim/world/'],
-  ['sim/faults/'],
-  ['sim/trace/'],
-  ['sim/run/', 'sim/checkers/'],
-  ['sim/search/', 'sim/runtimes/callback/'],
-  ['sim/services/etcd/'],
-  ['sim/runtimes/node/'],
-];
+/** The directories of sim that know no service or runtime, lowest first. */
+const generic = ['base', 'world', 'faults', 'trace', 'checkers', 'run', 'search'].map(
+  (name) => `sim/${name}/`,
+);
+
+/** Lowest first. The library is above scenarios/ because it runs the catalogue by name. */
+const layers = [...generic, 'sim/runtimes/', 'sim/services/', 'scenarios/', 'sim/api/', 'cli/'];
 
 function inRoomOf(path: string, rooms: readonly string[]): boolean {
   return rooms.some((room) => path.startsWith(room));
@@ -70,7 +73,7 @@ describe('the house', () => {
       importsOf(source)
         .filter(
           (target) =>
-            (inRoom(source, 'core/') && /^(sim|scenarios|viz|test)\//.test(target)) ||
+            (inRoom(source, 'core/') && /^(sim|scenarios|viz|cli|test)\//.test(target)) ||
             (inRoom(source, 'core/raft/') && target.startsWith('core/storage/')),
         )
         .map((target) => `${source.path} imports ${target}`),
@@ -78,28 +81,35 @@ describe('the house', () => {
     expect(lines(wrong)).toBe('');
   });
 
-  it('sim has two storeys: what makes up a world, runs, searches and judges knows no etcd; sim/services/etcd does', () => {
+  it('the generic directories of sim import nothing of etcd', () => {
     const wrong = all
-      .filter((source) => inRoom(source, 'sim/'))
+      .filter((source) => inRoomOf(source.path, generic))
       .flatMap((source) =>
         importsOf(source)
-          .filter((target) => {
-            if (/^(scenarios|viz|test)\//.test(target)) return true;
-            if (inRoom(source, 'sim/services/etcd/', 'sim/runtimes/node/')) return false;
-            return target.startsWith('core/') ? !sharedCore.test(target) : target.startsWith('sim/services/etcd/');
-          })
+          .filter((target) => target.startsWith('core/') && !sharedCore.test(target))
           .map((target) => `${source.path} imports ${target}`),
       );
     expect(lines(wrong)).toBe('');
   });
 
-  it('imports go down only within sim', () => {
-    const storeyOf = (path: string): number => simStoreys.findIndex((rooms) => inRoomOf(path, rooms));
+  it('the generic directories of sim never branch on a kind of service', () => {
+    const branch = /(?:[=!]== |case )'(?:etcd|node|callback|redis)'|\b(?:machines|services)\.etcd\b/;
+    const wrong = all.filter(({ path, text }) => inRoomOf(path, generic) && branch.test(text));
+    expect(lines(wrong.map(({ path }) => path))).toBe('');
+  });
+
+  it('imports between sim, scenarios and cli point downward', () => {
+    const layerOf = (path: string): number => layers.findIndex((layer) => path.startsWith(layer));
     const wrong = all
-      .filter((source) => inRoom(source, 'sim/'))
+      .filter((source) => inRoom(source, 'sim/', 'scenarios/', 'cli/'))
       .flatMap((source) =>
         importsOf(source)
-          .filter((target) => target.startsWith('sim/') && storeyOf(target) > storeyOf(source.path))
+          .filter((target) => target.startsWith('viz/') || layerOf(target) > layerOf(source.path))
+          // The Redis service is the protocol model behind Redis's wire protocol.
+          .filter(
+            (target) =>
+              !(inRoom(source, 'sim/services/redis/') && target.startsWith('scenarios/models/redis')),
+          )
           .map((target) => `${source.path} imports ${target}`),
       );
     expect(lines(wrong)).toBe('');
@@ -108,7 +118,9 @@ describe('the house', () => {
   it('no checker can see the planted bugs', () => {
     const wrong = all.filter(
       (source) =>
-        inRoom(source, 'sim/checkers/') && importsOf(source).some((target) => /^core\/bugs[./]/.test(target)),
+        source.path.includes('/checkers/') &&
+        inRoom(source, 'sim/') &&
+        importsOf(source).some((target) => /^core\/bugs[./]/.test(target)),
     );
     expect(lines(wrong.map((source) => source.path))).toBe('');
   });
@@ -121,10 +133,9 @@ describe('the house', () => {
           if (!inRoom(source, 'viz/')) return false;
           if (inRoom(source, 'viz/worker/') || target === 'core/raft/message_names.ts') return false;
           return (
-            /^(scenarios|core)\//.test(target) ||
+            /^(scenarios|core|cli)\//.test(target) ||
             (target.startsWith('sim/') &&
-              !target.startsWith('sim/trace/') &&
-              !target.startsWith('sim/faults/'))
+              !inRoomOf(target, ['sim/base/', 'sim/trace/', 'sim/faults/', 'sim/services/etcd/faults/']))
           );
         })
         .map((target) => `${source.path} imports ${target}`),
@@ -132,7 +143,7 @@ describe('the house', () => {
     expect(lines(wrong)).toBe('');
   });
 
-  it('only core/serve, sim/runtimes/node, the command line, test and tools touch Node', () => {
+  it('the pure directories and the viewer import no module of Node', () => {
     const wrong = all
       .filter((source) => isDeterministic(source) || inRoom(source, 'viz/'))
       .filter((source) => source.path !== 'viz/vite.config.ts')
@@ -149,7 +160,7 @@ describe('printing', () => {
   it('goes through core/serve/host/printing.ts, which lets no terminal be commanded by what others wrote', () => {
     const wrong = all.filter(
       ({ path, code }) =>
-        /^(core|sim|scenarios)\//.test(path) &&
+        /^(core|sim|scenarios|cli)\//.test(path) &&
         path !== 'core/serve/host/printing.ts' &&
         /\bstd(?:out|err)\.write\(|\bconsole\.\w+\(/.test(code),
     );
@@ -159,7 +170,7 @@ describe('printing', () => {
   it('and files of others are opened by sim/api/opened_file.ts', () => {
     const wrong = all.filter(
       ({ path, code }) =>
-        path.startsWith('cli/') &&
+        /^(?:cli\/(?!ctl)|sim\/api\/)/.test(path) &&
         !readsOwnFiles.has(path) &&
         /\b(?:readFileSync|gunzipSync)\(/.test(code),
     );
@@ -172,11 +183,12 @@ const readsOwnFiles = new Set([
   'sim/api/opened_file.ts',
   'sim/api/run_files.ts',
   'sim/api/scenario_file.ts',
-  'cli/sim_test.ts',
+  'sim/api/sim_test.ts',
+  'sim/api/user_code.ts',
 ]);
 
 describe('circles', () => {
-  const product = all.filter((source) => inRoom(source, 'core/', 'sim/', 'scenarios/', 'viz/'));
+  const product = all.filter((source) => inRoom(source, 'core/', 'sim/', 'scenarios/', 'cli/', 'viz/'));
   const paths = new Set(product.map((source) => source.path));
   const fileImports = new Map(
     product.map((source) => [source.path, importsOf(source).filter((target) => paths.has(target))]),
@@ -229,13 +241,13 @@ describe('determinism', () => {
 describe('bundling', () => {
   /** Calls that a bundler takes for pure, so that it drops them where nobody takes their value. */
   const pure =
-    /^ +(?:void )?(?:new )?(?:(?:de|en)codeURI(?:Component)?|parse(?:Int|Float)|structuredClone|(?:BigInt|Number|String|Symbol|Boolean|Array|Object|Math|Date|URL|RegExp|JSON|Map|Set|Intl|Reflect|Text(?:De|En)coder)(?:\.(?!assign|define|freeze|seal|setP|revoke)\w+)?)\([^;]*\);/gm;
+    /^ +(?:void )?(?:new )?(?:(?:de|en)codeURI(?:Component)?|parse(?:Int|Float)|structuredClone|(?:BigInt|Number|String|Symbol|Boolean|Array|Object|Math|Date|URL|RegExp|JSON|Map|Set|Intl|Reflect|Text(?:De|En)coder)(?:\.(?!assign|define|freeze|seal|set|deleteP|revoke)\w+)?)\([^;]*\);/gm;
   const isStatement = (code: string, at: number): boolean =>
     /[;{}]\s*$/.test(code.slice(Math.max(0, at - 200), at));
 
   it('no call is there only for what it throws: the bundled program would not have it', () => {
     const wrong = all
-      .filter((source) => inRoom(source, 'core/', 'sim/', 'scenarios/', 'viz/'))
+      .filter((source) => inRoom(source, 'core/', 'sim/', 'scenarios/', 'cli/', 'viz/'))
       .flatMap(({ path, code }) =>
         [...code.matchAll(pure)]
           .filter(({ index }) => isStatement(code, index))

@@ -5,7 +5,7 @@ import { version } from '../../core/version.ts';
 import { root, sources } from './sources.ts';
 
 /** A file or folder of this repository, as documents name it; NAME and leader_naps stand for a reader's own. */
-const named = /(?<![\w/.-])((?:core|sim|scenarios|viz|test|tools|docs)\/[\w/.-]*\w)/g;
+const named = /(?<![\w/.-])((?:core|sim|scenarios|cli|viz|test|tools|docs)\/[\w/.-]*\w)/g;
 
 describe('the words', () => {
   it('the version is the package.json one', () => {

@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { clientNote, noteLane } from '../../viz/model/notes.ts';
 import { eventSentence, flagsOf, modelOf } from './page_model.ts';
 import { headOf, TraceStory } from './story.ts';
+import { etcdLanes } from './lanes.ts';
 
 const story = new TraceStory();
 const said = story.at(1, 0, 'note', { text: 'c6 [sic] is slow' });
@@ -15,7 +16,7 @@ const model = modelOf({ info: headOf(), trace: story.trace });
 it('what a client noted is on its own lane, not among the faults', () => {
   const client = lanes.find(({ name }) => name === 'c1')?.id ?? -1;
   expect(client).toBeGreaterThan(0);
-  expect(flagsOf(story.trace).map(({ event }) => event)).toEqual([said]);
+  expect(flagsOf(story.trace, { lanes: etcdLanes() }).map(({ event }) => event)).toEqual([said]);
   expect([...model.notes].map(([lane, { refs }]) => [lane, [...refs]])).toEqual([[client, [cleared]]]);
   expect([said, cleared, stranger].map((event) => noteLane(story.trace, lanes, event))).toEqual([
     -1,

@@ -1,9 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import type { InterventionAction } from '../../sim/faults/intervention.ts';
-import { eventSentence, interventionWords, isRepair, modelOf } from './page_model.ts';
+import { eventSentence, modelOf } from './page_model.ts';
 import { headOf, TraceStory } from './story.ts';
+import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
+import { flagText } from './lanes.ts';
 
-const long = (...actions: readonly InterventionAction[]): string => interventionWords(actions).long;
+const long = (...actions: readonly InterventionAction[]): string => flagText(actions).long;
 
 describe('disk faults', () => {
   it('are told in words', () => {
@@ -36,10 +38,12 @@ describe('disk faults', () => {
   });
 
   it('that end are repairs', () => {
-    expect(isRepair({ kind: 'diskFaults', member: 1, faults: {} })).toBe(true);
-    expect(isRepair({ kind: 'diskRelease', member: 1 })).toBe(true);
-    expect(isRepair({ kind: 'diskFaults', member: 1, faults: { readError: true } })).toBe(false);
-    expect(isRepair({ kind: 'diskStall', member: 1 })).toBe(false);
+    expect(builtInFaults.isRepair({ kind: 'diskFaults', member: 1, faults: {} })).toBe(true);
+    expect(builtInFaults.isRepair({ kind: 'diskRelease', member: 1 })).toBe(true);
+    expect(builtInFaults.isRepair({ kind: 'diskFaults', member: 1, faults: { readError: true } })).toBe(
+      false,
+    );
+    expect(builtInFaults.isRepair({ kind: 'diskStall', member: 1 })).toBe(false);
   });
 
   it('say where and how much, as events', () => {

@@ -1,6 +1,5 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { inSeconds } from '../../sim/trace/moment_text.ts';
 import {
   clampWindow,
   durationText,
@@ -58,7 +57,6 @@ describe('labels', () => {
     expect(tickText(2_150_004_000, 2_000)).toBe('2.150004 s');
     // The only one of a narrow axis.
     expect(tickText(16_000_000_000, 0)).toBe('16 s');
-    expect(inSeconds('began at 16804.524 ms, 900 ms late')).toBe('began at 16.804524 s, 900 ms late');
     expect([0, 999, 1500, 1_250_000, 30_000_000_000].map(durationText)).toEqual([
       '0 ns',
       '999 ns',

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { runScenario } from '../../sim/services/etcd/run.ts';
+import { runScenario } from '../../sim/run/run.ts';
 import { chromeTrace } from '../../sim/trace/chrome_trace.ts';
 import { encodeRunFile, type RunFile } from '../../sim/trace/codec.ts';
 import { jsonLines, JsonLinesReader } from '../../sim/trace/json_lines.ts';

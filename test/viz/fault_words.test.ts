@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { InterventionAction } from '../../sim/faults/intervention.ts';
-import { interventionWords, isRepair } from '../../sim/faults/intervention.ts';
 import { cutSpans } from './page_model.ts';
+import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
+import { etcdLanes, flagText } from './lanes.ts';
 
 const ms = 1_000_000;
 const links = { from: [1], to: [2, 3] };
@@ -76,20 +77,18 @@ const told: readonly (readonly [InterventionAction, string, string, boolean])[] 
 
 describe('faults in words', () => {
   it.each(told)('%j', (action, long, short, repairs) => {
-    expect(interventionWords([action])).toEqual({ long, short });
-    expect(isRepair(action)).toBe(repairs);
+    expect(flagText([action])).toEqual({ long, short });
+    expect(builtInFaults.isRepair(action)).toBe(repairs);
   });
 
   it('tell how long a clog lasts, and how far a time of day was set', () => {
-    expect(interventionWords([{ kind: 'clog', ...links, forNs: 300 * ms }]).long).toMatch(
-      /clogged for .*300/,
-    );
-    expect(interventionWords([{ kind: 'clockStep', member: 1, byNs: -300 * ms }]).long).toMatch(
-      /300.* back$/,
-    );
+    expect(flagText([{ kind: 'clog', ...links, forNs: 300 * ms }]).long).toMatch(/clogged for .*300/);
+    expect(flagText([{ kind: 'clockStep', member: 1, byNs: -300 * ms }]).long).toMatch(/300.* back$/);
   });
 
   it('a cut of some message types parts nobody from anybody', () => {
-    expect(cutSpans([{ atNs: 5, kind: 'cut', from: [1], to: [2], only: ['MsgApp'] }], 3, 100)).toEqual([]);
+    expect(
+      cutSpans([{ atNs: 5, kind: 'cut', from: [1], to: [2], only: ['MsgApp'] }], etcdLanes(3), 100),
+    ).toEqual([]);
   });
 });

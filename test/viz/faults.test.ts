@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { cutSpans, flagsOf, rareEvents, messageTable } from './page_model.ts';
 import { TraceStory } from './story.ts';
+import { etcdLanes } from './lanes.ts';
 
 const ms = 1_000_000;
 const endNs = 1000 * ms;
@@ -13,7 +14,7 @@ describe('cuts', () => {
         { atNs: 100 * ms, kind: 'cut', from: [1, 3], to: [2] },
         { atNs: 400 * ms, kind: 'heal' },
       ],
-      3,
+      etcdLanes(3),
       endNs,
     );
     expect(spans).toHaveLength(1);
@@ -33,7 +34,7 @@ describe('cuts', () => {
         { atNs: 200 * ms, kind: 'crash', member: 3, mode: 'drop' },
         { atNs: 300 * ms, kind: 'mend', from: [1], to: [3] },
       ],
-      3,
+      etcdLanes(3),
       endNs,
     );
     expect(spans.map(({ words, startNs, endNs: end }) => [words, startNs / ms, end / ms])).toEqual([
@@ -44,7 +45,7 @@ describe('cuts', () => {
   });
 
   it('tells held links from cut ones', () => {
-    const [span] = cutSpans([{ atNs: 0, kind: 'hold', from: [1], to: [2] }], 3, endNs);
+    const [span] = cutSpans([{ atNs: 0, kind: 'hold', from: [1], to: [2] }], etcdLanes(3), endNs);
     expect([span?.held, span?.words]).toEqual([true, 'held: n1 \u219b n2']);
   });
 });
@@ -62,7 +63,7 @@ describe('flags', () => {
     say(200, { kind: 'restart', member: 3 });
     story.at(300, 0, 'violation', { text: 'something broke' });
     story.at(400, 0, 'sometimes', { text: 'a goal' });
-    const flags = flagsOf(story.trace);
+    const flags = flagsOf(story.trace, { lanes: etcdLanes() });
     expect(flags.map(({ kind, words, short }) => [kind, words, short])).toEqual([
       ['fault', 'crash n3 n1: unsynced writes are lost', 'crash n3 n1'],
       ['fault', 'cut n1 | n2 n3', 'cut n1'],
@@ -76,7 +77,7 @@ describe('flags', () => {
   it('survive texts that are no interventions', () => {
     const story = new TraceStory();
     story.at(1, 0, 'intervene', { text: '{"half' });
-    expect(flagsOf(story.trace).map(({ words }) => words)).toEqual(['{"half']);
+    expect(flagsOf(story.trace, { lanes: etcdLanes() }).map(({ words }) => words)).toEqual(['{"half']);
   });
 });
 

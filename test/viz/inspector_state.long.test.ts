@@ -1,12 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { fromText, toText } from '../../core/base/bytes.ts';
 import { keyRange } from '../../core/store/mvcc/revision.ts';
-import { openRun, runScenario } from '../../sim/services/etcd/run.ts';
+import { openRun, runScenario } from '../../sim/run/run.ts';
 import { clockAt, isTrue } from '../../viz/model/faults.ts';
 import { prefixSum } from '../../viz/model/trace.ts';
 import type { MemberLook, RunSpec } from '../../viz/model/worker_protocol.ts';
 import { MemberLooks, stateAt } from '../../viz/worker/member_look.ts';
 import { requestOf } from '../../viz/worker/requests.ts';
+import { clusterOf } from '../../sim/services/etcd/service.ts';
 
 const second = 1_000_000_000;
 
@@ -18,7 +19,7 @@ describe('a member’s state, read from a run that is run again', () => {
   it('is the engine’s, key for key and watcher for watcher', () => {
     const run = openRun(requestOf(spec('slow-readers', 4000)));
     run.runUntil(3.5 * second);
-    for (const process of run.cluster.processes) {
+    for (const process of clusterOf(run).processes) {
       const look = stateAt(run, process.number, 3.5 * second);
       const { state } = process.requireMember();
       expect(state).not.toBeNull();
@@ -44,7 +45,7 @@ describe('a member’s state, read from a run that is run again', () => {
   it('has what raft knows: the leader’s progress of each member, and one leader for all', () => {
     const run = openRun(requestOf(spec('calm-days', 3000)));
     run.runUntil(3 * second);
-    const looks = run.cluster.processes.map(({ number }) => stateAt(run, number, 3 * second));
+    const looks = clusterOf(run).processes.map(({ number }) => stateAt(run, number, 3 * second));
     const leaders = looks.filter(({ raft }) => raft?.role === 'leader');
     expect(leaders).toHaveLength(1);
     const [leader] = leaders as [MemberLook];
@@ -58,9 +59,9 @@ describe('a member’s state, read from a run that is run again', () => {
   it('has the leases, with the time left where it runs', () => {
     const run = openRun(requestOf(spec('lease-holders', 5000)));
     run.runUntil(4 * second);
-    const looks = run.cluster.processes.map(({ number }) => stateAt(run, number, 4 * second));
+    const looks = clusterOf(run).processes.map(({ number }) => stateAt(run, number, 4 * second));
     for (const [i, { leases }] of looks.entries()) {
-      const { lessor } = run.cluster.processes[i]?.requireMember().state ?? {};
+      const { lessor } = clusterOf(run).processes[i]?.requireMember().state ?? {};
       expect(leases?.list.map(({ id }) => id)).toEqual(lessor?.list().map(({ id }) => id.toString(16)));
       expect(leases?.list.every(({ leftMs }) => (leftMs !== null) === lessor?.isPrimary)).toBe(true);
     }
@@ -110,7 +111,7 @@ describe('a member’s clock, from the faults of the run', () => {
     let touched = 0;
     for (let atNs = 777_777_777; atNs <= 6 * second; atNs += 777_777_777) {
       run.runUntil(atNs);
-      for (const { number } of run.cluster.processes) {
+      for (const { number } of clusterOf(run).processes) {
         const clock = clockAt(interventions, number, atNs);
         expect(clock).toEqual(stateAt(run, number, atNs).clock);
         if (!isTrue(clock)) touched++;

@@ -1,9 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { decodeColumns } from '../../sim/trace/codec.ts';
-import { reasonOf, t, translated } from '../../viz/model/text.ts';
+import { reasonOf, t, translated, translatedMessage } from '../../viz/model/text.ts';
 import { requestOf } from '../../viz/worker/requests.ts';
-import { parsedResults } from '../../viz/worker/swarm_report.ts';
+import { parsedResults } from '../../sim/search/swarm_results.ts';
 import { inChinese, sectionsOf } from './languages.ts';
+import { msg } from '../../sim/base/message.ts';
 
 const chinese = sectionsOf('zh');
 const valuesIn = (text: string): string[] =>
@@ -19,11 +20,10 @@ describe('a catalogue', () => {
     ).toEqual([]);
   });
 
-  it('translates a text the same way in the viewer and in lessons', () => {
-    const { page = {}, lessons = {} } = chinese;
-    expect(
-      Object.keys(page).filter((english) => english in lessons && lessons[english] !== page[english]),
-    ).toEqual([]);
+  it('translates a text the same way in all sections', () => {
+    const entries = Object.values(chinese).flatMap((texts) => Object.entries(texts));
+    const merged = new Map(entries);
+    expect(entries.filter(([english, text]) => merged.get(english) !== text)).toEqual([]);
   });
 });
 
@@ -40,17 +40,32 @@ describe('a text', () => {
     expect(texts).toEqual(['3 zebras crossed', 'A zebra crossed.']);
   });
 
-  it('of the simulator is read by its templates, and what is somebody’s own stays as it is', () => {
-    const said = [
-      'n2 leads term 4, but its log does not have it: entry 57 of term 3 was committed in term 3',
-      'get(x) = "held by c2" by c4, from 1 ms to 2 ms',
-      'n2 panicked: applying entry 70 after 21',
+  it('is translated by id, with nested messages and unchanged user text', () => {
+    const messages = [
+      msg(
+        'raft/leader-lacks-entry',
+        'reworded: {member} {leaderTerm} {found} {index} {term} {status} {duringTerm}',
+        {
+          member: 'n2',
+          leaderTerm: 4,
+          found: msg('raft/entry-absent', 'absent'),
+          index: 57,
+          term: 3,
+          status: msg('raft/committed', 'committed'),
+          duringTerm: 3,
+        },
+      ),
+      msg('etcd/panic', '{member} panicked: {text}', { member: 'n2', text: 'nobody leads for 5000 ms' }),
     ];
-    expect(inChinese(() => said.map(translated))).toEqual([
+    expect(inChinese(() => messages.map(translatedMessage))).toEqual([
       'n2 是任期 4 的领导人，但它的日志中没有该条目：任期 3 的条目 57 在任期 3 就已提交',
-      'get(x) = "held by c2"［c4］，从 1 ms 至 2 ms',
-      'n2 异常终止：“applying entry 70 after 21”',
+      'n2 异常终止：“nobody leads for 5000 ms”',
     ]);
+  });
+
+  it.each(['test/unknown', 'constructor'])('stays English if its id is %s', (id) => {
+    const message = msg(id, 'began at {atNs}, {lateMs} ms late', { atNs: 16_804_524_000, lateMs: 9000 });
+    expect(inChinese(() => translatedMessage(message))).toBe('began at 16.804524 s, 9000 ms late');
   });
 
   it('that a worker throws at a link or a file is told in Chinese', () => {
@@ -71,7 +86,7 @@ describe('a text', () => {
     expect(inChinese(() => mistakes.map(told))).toEqual([
       expect.stringMatching(/^没有场景 "no such thing"；可用的有：\n.*calm-days/),
       expect.stringMatching(/^“members”：应为 1 到 \d+ 之间的整数，实际为“0”$/),
-      '“my own results”：第 1 行：应为 `detcd swarm` 写出的一行，实际不是',
+      'my own results：第 1 行：JSON 应为“an object”，实际为“an array of length 0”',
       expect.stringMatching(/^这不是 detcd 的轨迹：开头应为/),
     ]);
   });

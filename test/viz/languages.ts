@@ -2,10 +2,10 @@
 import { readFileSync } from 'node:fs';
 import MessageFormat from '@messageformat/core';
 import { type Language, type Message, speak } from '../../viz/model/text.ts';
-import { languageOf } from '../../viz/model/translator.ts';
+import { chineseById } from './translated.ts';
 
 type Texts = Readonly<Record<string, string>>;
-export type Sections = Partial<Record<'page' | 'lessons' | 'stories' | 'simulator' | 'pieces', Texts>>;
+export type Sections = Partial<Record<'page' | 'lessons' | 'stories' | 'pieces', Texts>>;
 
 export function sectionsOf(language: string): Sections {
   return JSON.parse(
@@ -30,15 +30,20 @@ function compiled(language: string, texts: Texts): Record<string, Message> {
 const english: Language = { messages: compiled('en', sectionsOf('en').page ?? {}) };
 speak(english);
 
+/** Whether a text has three English words in a row, outside of calls and quotes. */
+export function hasEnglish(text: string): boolean {
+  return /\b[a-z]{2,} [a-z]{2,} [a-z]{2,}\b/i.test(text.replaceAll(/"[^"]*"|“[^”]*”|\w+\([^)]*\)/g, ''));
+}
+
 let chinese: Language | undefined;
 
 export function inChinese<Result>(work: () => Result): Result {
   if (chinese === undefined) {
-    const { page, lessons, stories, simulator, pieces } = sectionsOf('zh');
-    chinese = languageOf({
-      messages: compiled('zh', { ...page, ...lessons, ...stories }),
-      simulator: compiled('zh', { ...simulator, ...pieces }),
-    });
+    const { page, lessons, stories, pieces } = sectionsOf('zh');
+    chinese = {
+      messages: compiled('zh', { ...page, ...lessons, ...stories, ...pieces }),
+      byId: compiled('zh', chineseById()),
+    };
   }
   speak(chinese);
   try {

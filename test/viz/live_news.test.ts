@@ -6,6 +6,7 @@ import { nextNs, pauseAfter } from '../../viz/live/live_run.ts';
 import type { LiveState } from '../../viz/model/worker_protocol.ts';
 import { LiveSession } from '../../viz/worker/live_session.ts';
 import { columnsOf, modelOfColumns, type RunModel } from './page_model.ts';
+import { verbatim } from '../../sim/base/message.ts';
 
 const ms = 1_000_000;
 
@@ -27,7 +28,7 @@ describe('a live run that goes on', () => {
     expect(liveNews(elected, crashed)).toBe('Nobody leads');
     const broken = { ...crashed.info.verdict, violations: [violation] };
     const after = { ...crashed, info: { ...crashed.info, verdict: broken } };
-    expect(liveNews(elected, after)).toBe('one leader per term broke: two led');
+    expect(liveNews(elected, after)).toBe('raft/election-safety broke: two led');
   });
 
   it('moves the window with its end, and leaves it alone where one looks at the past', () => {
@@ -58,10 +59,10 @@ describe('the pace', () => {
 });
 
 const violation = {
-  check: 'one leader per term',
+  id: 'raft/election-safety',
   atNs: 1,
-  sentence: 'two led',
-  lines: [],
+  ...verbatim('two led'),
+  details: [],
   operations: [],
-  events: [],
+  evidence: [],
 };

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { etcd, runScenario } from '../../sim/services/etcd/run.ts';
+import { runScenario } from '../../sim/run/run.ts';
 import type { Intervention } from '../../sim/faults/intervention.ts';
 import { forkRun } from '../../sim/search/timeline.ts';
 import { GrowingTrace } from '../../viz/live/live_run.ts';
@@ -81,7 +81,7 @@ describe('a live run', () => {
     session.advance(500 * ms);
     expect(session.act([{ kind: 'diskRelease', member: 1 }]).done).toBe(0);
     expect(() => session.act([{ kind: 'pause', member: 7 }])).toThrow(
-      /member \(the run has members 1 to 3\)/,
+      /`member` names 7, which is not a machine/,
     );
     expect(session.advance(9000 * ms).over).toBe(true);
   });
@@ -101,7 +101,7 @@ describe('a fork', () => {
       live.act([action]);
       live.advance(Number.MAX_SAFE_INTEGER);
       const file = live.finish();
-      const expected = forkRun(etcd, requestOf(spec), recorded, { atNs, rest, interventions: [added] });
+      const expected = forkRun(requestOf(spec), recorded, { atNs, rest, interventions: [added] });
       expect(file.info.digest).toBe(expected.info.digest);
       const past = original.trace.timesNs.subarray(0, original.trace.length).findIndex((at) => at >= atNs);
       expect(past).toBeGreaterThan(100);

@@ -41,7 +41,7 @@ describe('a live run', () => {
     const put = { kind: 'call', client: 1, request: { kind: 'put', key: 'a', value: '1' } } as const;
     expect(live.act([put]).done).toBe(1);
     expect(live.advance(4e9).info.summary.operations.ok).toBe(1);
-    expect(() => live.act([{ ...put, client: 3 }])).toThrow('the run has clients 1 to 2), got 3');
+    expect(() => live.act([{ ...put, client: 3 }])).toThrow('`client` names 3, which is not a client');
     const { info } = live.finish();
     expect(info.verdict.passed).toBe(true);
     expect(info.interventions).toEqual([{ atNs: start.toNs + 1e9 + 1, ...put }]);
@@ -53,6 +53,6 @@ describe('a live run', () => {
     );
     if (start === null) throw new Error('no live run');
     const { violations } = new LiveSession(start.spec, null).advance(start.toNs).info.verdict;
-    expect(violations[0]?.check).toBe("committed entries are on a quorum's disks");
+    expect(violations[0]?.id).toBe('raft/commit-quorum');
   });
 });

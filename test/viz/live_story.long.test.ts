@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { runScenario } from '../../sim/services/etcd/run.ts';
+import { runScenario } from '../../sim/run/run.ts';
 import { pack } from '../../viz/live/run_link.ts';
 import { registerLoads } from '../../viz/live/story_file.ts';
 import { known, savedRun } from './live_story.ts';

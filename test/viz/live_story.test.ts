@@ -1,7 +1,7 @@
 import { runInThisContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
-import { runScenario } from '../../sim/services/etcd/run.ts';
+import { runScenario } from '../../sim/run/run.ts';
 import type { Intervention } from '../../sim/faults/intervention.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { literal, scenarioFile, storyLine, testFile } from '../../viz/live/story_file.ts';
@@ -17,7 +17,6 @@ function infoWith(interventions: readonly Intervention[]): RunInfo {
 describe('a run that is saved as a test', () => {
   it.each(['lossy-network', 'uneven-links'])('of %s has the digest of that run', (name) => {
     const saved = savedRun(name, '3', 1500);
-    expect(saved?.fault).toBe(null);
     expect(saved?.original.interventions.length).toBeGreaterThan(0);
     expect(saved?.again.interventions).toEqual(saved?.original.interventions);
     expect(saved?.again.digest).toBe(saved?.original.digest);
@@ -32,12 +31,12 @@ describe('a run that is saved as a test', () => {
     const saved = scenarioFile(info, calm, 'Crash n2!');
     if (saved.kind === 'none') throw new Error(saved.why);
     expect(saved.name).toBe('calm-days-4-crash-n2.ts');
-    expect(saved.text).toContain(`  *nemesis(story) {
-    yield* story.sleep(800.5);
-    story.crash(2, 'drop');
-    story.note('n2 isn\\'t there');
-    yield* story.sleep(299.5);
-    story.restart(2);
+    expect(saved.text).toContain(`  *nemesis(nemesis) {
+    yield* nemesis.sleep(800.5);
+    nemesis.crash(2, 'drop');
+    nemesis.note('n2 isn\\'t there');
+    yield* nemesis.sleep(299.5);
+    nemesis.restart(2);
   },`);
     expect(saved.text).toContain('npx detcd run ./calm-days-4-crash-n2.ts --seed 4');
     // Under a name of its own the world draws otherwise; what is done is the same.
@@ -56,7 +55,7 @@ describe('a run that is saved as a test', () => {
     const { info } = runScenario({ scenario, seed: '4', durationMs: 2000, interventions });
     const saved = testFile(info, entryOf(scenario), 'by hand');
     if (saved.kind === 'none') throw new Error(saved.why);
-    expect(saved.text).toContain("story.call(1, { kind: 'put', key: 'a', value: 'it\\'s' });");
+    expect(saved.text).toContain("nemesis.call(1, { kind: 'put', key: 'a', value: 'it\\'s' });");
     expect(saved.text).toContain('  *workload() {},');
     const again = runScenario({ scenario: scenarioIn(saved.text), seed: '4' }).info;
     expect(again.interventions).toEqual(info.interventions);
@@ -82,35 +81,38 @@ describe('a run that is saved as a test', () => {
 describe('the lines of a story', () => {
   const lines: readonly (readonly [string, Intervention])[] = [
     [
-      `story.hold([1], [2, 3], ['MsgApp']);`,
+      `nemesis.hold([1], [2, 3], ['MsgApp']);`,
       { atNs: 1, kind: 'hold', from: [1], to: [2, 3], only: ['MsgApp'] },
     ],
-    [`story.cutOneWay([1], [4]);`, { atNs: 1, kind: 'cut', from: [1], to: [4] }],
+    [`nemesis.cutOneWay([1], [4]);`, { atNs: 1, kind: 'cut', from: [1], to: [4] }],
     [
-      `story.letThrough([1], [2], { how: 'lost' });`,
+      `nemesis.letThrough([1], [2], { how: 'lost' });`,
       { atNs: 1, kind: 'letThrough', from: [1], to: [2], how: 'lost' },
     ],
     [
-      `story.link([1], [2], { lossPer10k: 3000, delayMinMs: 0.25 });`,
+      `nemesis.link([1], [2], { lossPer10k: 3000, delayMinMs: 0.25 });`,
       { atNs: 1, kind: 'link', from: [1], to: [2], settings: { lossPer10k: 3000, delayMinNs: 250_000 } },
     ],
     [
-      `story.slowDisk(2, { syncMinMs: 10, syncMeanMs: 10.000001 });`,
+      `nemesis.slowDisk(2, { syncMinMs: 10, syncMeanMs: 10.000001 });`,
       { atNs: 1, kind: 'disk', member: 2, syncMinNs: 10_000_000, syncMeanNs: 10_000_001, lyingSync: false },
     ],
-    [`story.clockStep(1, -10000);`, { atNs: 1, kind: 'clockStep', member: 1, byNs: -10_000_000_000 }],
-    [`story.slowClient(2, false);`, { atNs: 1, kind: 'slowClient', client: 2, takeEveryMs: 0 }],
+    [`nemesis.clockStep(1, -10000);`, { atNs: 1, kind: 'clockStep', member: 1, byNs: -10_000_000_000 }],
+    [`nemesis.slowClient(2, false);`, { atNs: 1, kind: 'slowClient', client: 2, takeEveryMs: 0 }],
     [
-      `story.call(2, { kind: 'grant', lease: 7, ttlSeconds: 5, keep: true });`,
+      `nemesis.call(2, { kind: 'grant', lease: 7, ttlSeconds: 5, keep: true });`,
       { atNs: 1, kind: 'call', client: 2, request: { kind: 'grant', lease: 7, ttlSeconds: 5, keep: true } },
     ],
-    [`story.flood(2, 40);`, { atNs: 1, kind: 'flood', member: 2, count: 40 }],
-    [`story.sendHostile(2, 3, { first: 7 });`, { atNs: 1, kind: 'hostile', client: 2, first: 7, count: 3 }],
+    [`nemesis.flood(2, 40);`, { atNs: 1, kind: 'flood', member: 2, count: 40 }],
+    [`nemesis.sendHostile(2, 3, { first: 7 });`, { atNs: 1, kind: 'hostile', client: 2, first: 7, count: 3 }],
     [
-      `story.forge(1, 2, 'MsgApp', { last: 1, reaches: 3, percent: 100 });`,
+      `nemesis.forge(1, 2, 'MsgApp', { last: 1, reaches: 3, percent: 100 });`,
       { atNs: 1, kind: 'forge', from: 1, to: 2, type: 'MsgApp', last: 1, reaches: 3, percent: 100 },
     ],
-    [`story.ask('moveLeader', 3, 1);`, { atNs: 1, kind: 'admin', via: 1, request: 'moveLeader', member: 3 }],
+    [
+      `nemesis.ask('moveLeader', 3, 1);`,
+      { atNs: 1, kind: 'admin', via: 1, request: 'moveLeader', member: 3 },
+    ],
   ];
 
   it.each(lines)('%s', (line, done) => {

@@ -1,34 +1,37 @@
 import { compileFunction } from 'node:vm';
 import { mixedRegisters, registers } from '../../scenarios/api.ts';
 import { catalogue } from '../../scenarios/catalogue.ts';
-import { runScenario } from '../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import { checkScenario } from '../../sim/run/scenario.ts';
+import { runScenario } from '../../sim/run/run.ts';
+import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
+import { completeScenario } from '../../sim/api/complete_scenario.ts';
+import * as library from '../../sim/api/pure/index.ts';
+import type { CompleteScenario } from '../../sim/run/scenario.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { testFile } from '../../viz/live/story_file.ts';
 import { entryOf } from '../../viz/worker/requests.ts';
 
-export function known(name: string): Scenario {
+export function known(name: string): EtcdScenario {
   const scenario = catalogue.find((each) => each.name === name);
   if (scenario === undefined) throw new Error(`no scenario ${name}`);
   return scenario;
 }
 
-/** The scenario that a saved file holds. */
-export function scenarioIn(text: string): Scenario {
+/** The scenario that a saved file holds. Throws if it is invalid. */
+export function scenarioIn(text: string): CompleteScenario {
   const body = text
     .replaceAll(/^import .*$/gm, '')
-    .replace('const scenario: Scenario =', 'const scenario =')
-    .replace(/^export default .*$|^simTest\(.*$/m, 'return scenario;');
-  const make: unknown = compileFunction(body, ['mixedRegisters', 'registers']);
-  return (make as (...args: unknown[]) => Scenario)(mixedRegisters, registers);
+    .replace(/^export default |^const recorded = /m, 'return ');
+  const imports = { mixedRegisters, registers, etcd: library.etcd, scenario: library.scenario };
+  return completeScenario(
+    Reflect.apply(compileFunction(body, Object.keys(imports)), null, Object.values(imports)),
+    'saved.ts',
+  );
 }
 
 export interface SavedRun {
   readonly original: RunInfo;
   /** Of the scenario in the file that is saved of it. */
   readonly again: RunInfo;
-  readonly fault: string | null;
 }
 
 /** Runs a scenario of the catalogue, saves it as a test, and runs what that holds. Null if it can't be said in a file. */
@@ -38,5 +41,5 @@ export function savedRun(name: string, seed: string, durationMs: number): SavedR
   if (saved.kind === 'none') return null;
   const scenario = scenarioIn(saved.text);
   const again = runScenario({ scenario, seed }).info;
-  return { original, again, fault: checkScenario(scenario) };
+  return { original, again };
 }

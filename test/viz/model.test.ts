@@ -21,7 +21,7 @@ describe('the model of a run', () => {
     expect(crashes).toHaveLength(summary.crashes);
     expect(model.rare.get(-1)?.leader.refs.length).toBe(summary.elections);
     const operations = Array.from({ length: model.operations.length }, (_, row) => model.operations.at(row));
-    expect(operations.filter(({ illegal }) => illegal !== '')).toHaveLength(1);
+    expect(operations.filter(({ illegal }) => illegal !== null)).toHaveLength(1);
     const open = operations.filter(({ returnEvent }) => returnEvent < 0).length;
     const { ok, fail, unknown } = summary.operations;
     expect(operations).toHaveLength(ok + fail + unknown + open);

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { linearizationPlaces, modelOf, type Operation, Status } from './page_model.ts';
 import { headOf, TraceStory } from './story.ts';
+import { verbatim } from '../../sim/base/message.ts';
 
 const ms = 1_000_000;
 const endNs = 1000 * ms;
@@ -60,15 +61,15 @@ describe('operations', () => {
     story.at(4, 4, 'return', { operation: 10, text: '"1"' }, other);
     const sentence = 'get(a) = 1 is too old';
     const violation = {
-      check: 'linearizability',
+      id: 'history/linearizability',
       atNs: 2 * ms,
-      sentence,
-      lines: [],
+      ...verbatim(sentence),
+      details: [],
       operations: [9, 10],
-      events: [],
+      evidence: [],
     };
     const [illegal, fine] = operationsOf(story.trace, headOf({ violations: [violation] }));
-    expect([illegal?.illegal, fine?.illegal]).toEqual([sentence, '']);
+    expect([illegal?.illegal, fine?.illegal]).toEqual([violation, null]);
   });
 });
 

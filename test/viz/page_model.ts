@@ -22,7 +22,6 @@ export * from '../../viz/model/text.ts';
 export * from '../../viz/drawing/theme.ts';
 export * from '../../viz/model/event_words.ts';
 export { durationText } from '../../sim/faults/fault.ts';
-export { interventionWords, isRepair } from '../../sim/faults/intervention.ts';
 export * from '../../viz/model/run_source.ts';
 export { runWords, specOf } from '../../viz/live/run_link.ts';
 export * from '../../viz/model/load_protocol.ts';

@@ -1,8 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { catalogue } from '../../scenarios/catalogue.ts';
-import { runScenario } from '../../sim/services/etcd/run.ts';
-import { checkInterventions } from '../../sim/faults/check.ts';
+import { runScenario } from '../../sim/run/run.ts';
 import type { Intervention } from '../../sim/faults/intervention.ts';
 import { Session } from '../../viz/drawing/session.ts';
 import { type Act, actsOn, shapeOf } from '../../viz/live/acts.ts';
@@ -19,6 +18,8 @@ import type { RunSpec } from '../../viz/model/worker_protocol.ts';
 import { applyLink, linkTo, runOfLink } from '../../viz/page/link.ts';
 import { requestOf } from '../../viz/worker/requests.ts';
 import { linkWords, modelOf } from './page_model.ts';
+import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
+import { etcdLanes } from './lanes.ts';
 
 const lanes = [
   { id: 0, kind: 'world', name: 'world' },
@@ -138,7 +139,7 @@ describe('a link to a run', () => {
     const packed = await pack({ interventions: [{ atNs: 5, kind: 'pause', member: 9 }] });
     const { interventions } = await unpack(packed);
     expect(() => requestOf({ scenario: 'calm-days', seed: '1', options: {}, interventions })).toThrow(
-      /expected member to be the number of a member/,
+      /`member` names 9, which is not a machine/,
     );
   });
 
@@ -162,9 +163,9 @@ describe('what the menus offer', () => {
     fc.assert(
       fc.property(anyAct, ({ actions }) => {
         expect(actions.length).toBeGreaterThan(0);
-        checkInterventions(
+        builtInFaults.parseSchedule(
           actions.map((action) => ({ atNs: 1, ...action })),
-          { machines: 5, clients: 3 },
+          etcdLanes(5, 3),
         );
       }),
       { numRuns: 200 },

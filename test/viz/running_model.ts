@@ -1,4 +1,4 @@
-import { openRun } from '../../sim/services/etcd/run.ts';
+import { openRun } from '../../sim/run/run.ts';
 import type { RunModel } from '../../viz/model/run_model.ts';
 import { requestOf } from '../../viz/worker/requests.ts';
 import { modelOf } from './page_model.ts';
@@ -8,9 +8,9 @@ import { headOf } from './story.ts';
 export function runningModel(scenario: string, untilMs: number): RunModel {
   const run = openRun(requestOf({ scenario, seed: '1', options: {} }));
   run.runUntil(untilMs * 1_000_000);
-  const { world } = run.cluster;
+  const { world } = run;
   return modelOf({
-    info: { ...headOf({ virtualMs: untilMs }), lanes: world.lanes() },
+    info: { ...headOf({ virtualMs: untilMs }), lanes: world.lanes },
     trace: world.trace,
   });
 }

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { diskStateAt, eventSentence, interventionWords, modelOf, raftLogAt } from './page_model.ts';
+import { diskStateAt, eventSentence, modelOf, raftLogAt } from './page_model.ts';
 import { TraceStory, headOf } from './story.ts';
+import { flagText } from './lanes.ts';
 
 const wal = 'member/wal/0.wal';
 
@@ -101,10 +102,10 @@ describe('words for storage and for what members say beside Raft', () => {
   });
 
   it('failpoints and requests to change the cluster', () => {
-    expect(interventionWords([{ kind: 'failpoint', member: 2, site: 'beforeSync', skip: 3 }]).long).toBe(
+    expect(flagText([{ kind: 'failpoint', member: 2, site: 'beforeSync', skip: 3 }]).long).toBe(
       'power of n2 fails at beforeSync after passing it 3 times',
     );
-    expect(interventionWords([{ kind: 'admin', via: 1, request: 'addLearner', member: 4 }]).long).toBe(
+    expect(flagText([{ kind: 'admin', via: 1, request: 'addLearner', member: 4 }]).long).toBe(
       'n1 is asked to add n4 as a learner',
     );
   });

@@ -1,7 +1,9 @@
 import type { Intervention } from '../../sim/faults/intervention.ts';
 import { Kind, type KindName, kindSchemas } from '../../sim/trace/kinds.ts';
-import type { Lane, RunInfo, Violation } from '../../sim/trace/run_info.ts';
+import type { RunInfo } from '../../sim/trace/run_info.ts';
+import type { Lane } from '../../sim/base/lane.ts';
 import { Trace } from '../../sim/trace/trace.ts';
+import type { Violation } from '../../sim/trace/violation.ts';
 
 const ms = 1_000_000;
 

@@ -1,5 +1,6 @@
 import { Kind } from '../../sim/trace/kinds.ts';
 import type { SyntheticCluster } from './synthetic_cluster.ts';
+import { verbatim } from '../../sim/base/message.ts';
 
 const ms = 1_000_000;
 const keys = ['x', 'y', 'z'];
@@ -107,19 +108,21 @@ export class SyntheticClients {
     const { cluster } = this;
     this.orders.set(call.key, []);
     const violation = {
-      check: 'linearizability',
+      id: 'history/linearizability',
       atNs: cluster.queue.nowNs,
-      sentence: `get(${call.key}) = ${stale} can't be placed: put(${call.key}, ${current}) had returned before it began.`,
-      lines: [
+      ...verbatim(
+        `get(${call.key}) = ${stale} can't be placed: put(${call.key}, ${current}) had returned before it began.`,
+      ),
+      details: [
         `put(${call.key}, ${current}) returned at ${((this.writtenAtNs.get(call.key) ?? 0) / 1e9).toFixed(3)} s`,
         `get(${call.key}) began later and returned the older value ${stale}`,
         'no order of the operations explains both answers',
-      ],
+      ].map(verbatim),
       operations: [call.operation, Number(current)],
-      events: [call.invoke],
+      evidence: [call.invoke],
     };
     cluster.violations.push(violation);
-    cluster.trace.add(Kind.violation, 0, -1, cluster.trace.string(JSON.stringify(violation)));
+    cluster.trace.add(Kind.violation, 0, -1, cluster.trace.string(violation.id));
   }
 
   private respond(call: Call, member: number, cause: number, status: number, text: string): void {

@@ -1,9 +1,9 @@
 import type { Intervention, InterventionAction } from '../../sim/faults/intervention.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
-import type { Violation } from '../../sim/trace/run_info.ts';
 import type { Trace } from '../../sim/trace/trace.ts';
 import { SyntheticClients } from './synthetic_clients.ts';
 import type { EventQueue, RandomBelow } from './synthetic_queue.ts';
+import type { Violation } from '../../sim/trace/violation.ts';
 
 const ms = 1_000_000;
 

@@ -3,11 +3,13 @@
  * appends with their disk work, client operations, a rota of faults, losses, and (if asked) one stale read.
  */
 import type { RunFile } from '../../sim/trace/codec.ts';
-import type { Lane, RunInfo } from '../../sim/trace/run_info.ts';
+import type { RunInfo } from '../../sim/trace/run_info.ts';
+import type { Lane } from '../../sim/base/lane.ts';
 import { Trace } from '../../sim/trace/trace.ts';
 import { SyntheticCluster } from './synthetic_cluster.ts';
 import { scheduleFaults } from './synthetic_faults.ts';
 import { EventQueue, smallRandom } from './synthetic_queue.ts';
+import { verbatim } from '../../sim/base/message.ts';
 
 export interface SyntheticOptions {
   readonly seed: number;
@@ -50,15 +52,15 @@ function head(cluster: SyntheticCluster, options: SyntheticOptions): RunInfo {
   const statuses = cluster.statusCounts;
   const checks = [
     {
-      name: 'one leader per term',
+      id: 'raft/election-safety',
       guarantee: 'At most one member becomes leader in a term (Raft paper, Election Safety).',
     },
     {
-      name: 'log matching',
+      id: 'raft/log-matching',
       guarantee: 'Logs that agree on an entry agree on all before it (Raft paper, Log Matching).',
     },
     {
-      name: 'linearizability',
+      id: 'history/linearizability',
       guarantee: 'Each key behaves like one register that every client uses in turn (etcd API guarantees).',
     },
   ] as const;
@@ -81,8 +83,8 @@ function head(cluster: SyntheticCluster, options: SyntheticOptions): RunInfo {
       passed: !violated,
       checks: checks.map((check) => ({
         ...check,
-        status: violated && check.name === 'linearizability' ? 'violated' : 'passed',
-        detail: `${cluster.operations} operations on 3 keys`,
+        status: violated && check.id === 'history/linearizability' ? 'violated' : 'passed',
+        detail: verbatim(`${cluster.operations} operations on 3 keys`),
       })),
       violations: cluster.violations,
     },

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 
 const file = new URL('../../viz/languages/zh.json', import.meta.url);
 const sections = JSON.parse(readFileSync(file, 'utf8')) as Record<string, Record<string, string>>;
@@ -14,4 +14,14 @@ const translatable = new Set(
  */
 export function ignoredTranslations(shown: readonly string[]): string[] {
   return shown.map((text) => text.trim()).filter((text) => text.includes(' ') && translatable.has(text));
+}
+
+/** All Chinese translations that are keyed by message id or property id. */
+export function chineseById(): Record<string, string> {
+  const directory = new URL('../../viz/languages/zh/', import.meta.url);
+  return Object.fromEntries(
+    readdirSync(directory).flatMap((name) =>
+      Object.entries(JSON.parse(readFileSync(new URL(name, directory), 'utf8')) as Record<string, string>),
+    ),
+  );
 }

@@ -1,10 +1,11 @@
 import { expect, it } from 'vitest';
 import type { BugId } from '../../core/bugs.ts';
-import { runScenario } from '../../scenarios/any_run.ts';
+import { runScenario } from '../../sim/run/run.ts';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { causesOf } from '../../viz/panels/why.ts';
 import { galleryForPage } from '../../viz/worker/requests.ts';
-import { inChinese, modelOf, type RunModel, translated } from './page_model.ts';
+import { inChinese, modelOf, type RunModel } from './page_model.ts';
+import { translatedMessage } from '../../viz/model/text.ts';
 
 function modelWith(name: string, seed: string, bug: BugId): RunModel {
   const scenario = findScenario(name);
@@ -61,8 +62,9 @@ it.for([...byCheck.values()])(
   ({ id, scenario, seed }, { skip }) => {
     const { violations } = modelWith(scenario, seed, id as BugId).info.verdict;
     const numbers = (text: string) => new Set(text.match(/\d+/g));
-    for (const english of violations.slice(0, 1).flatMap(({ check, sentence }) => [check, sentence])) {
-      const chinese = inChinese(() => translated(english));
+    for (const violation of violations.slice(0, 1)) {
+      const english = violation.message;
+      const chinese = inChinese(() => translatedMessage(violation));
       skip(chinese === english, `not translated: ${english}`);
       expect(chinese).toMatch(/\p{Script=Han}/u);
       expect(numbers(chinese), chinese).toEqual(numbers(english));

@@ -126,9 +126,10 @@ describe('a link for some sorts of traffic', () => {
     net.startHolding(1, 2, trafficOf(['MsgApp', 'MsgVote']));
     expect(net.send(1, 2, 0, type('MsgApp')).fate).toBe('hold');
     const names = ['MsgApp', 'MsgVote', 'MsgApp', 'MsgApp'] as const;
-    names.forEach((name, place) => net.hold(1, 2, place, type(name)));
-    expect(net.takeHeld(1, 2, { traffic: trafficOf(['MsgApp']), first: 2 })).toEqual([0, 2]);
-    expect(net.takeHeld(1, 2, { traffic: allTraffic, first: 1 })).toEqual([1]);
-    expect(net.mend(1, 2)).toEqual([3]);
+    const held = names.map((name, place) => ({ name, place, release() {}, lose() {} }));
+    for (const message of held) net.hold(1, 2, message, type(message.name));
+    expect(net.takeHeld(1, 2, { traffic: trafficOf(['MsgApp']), first: 2 })).toEqual([held[0], held[2]]);
+    expect(net.takeHeld(1, 2, { traffic: allTraffic, first: 1 })).toEqual([held[1]]);
+    expect(net.mend(1, 2)).toEqual([held[3]]);
   });
 });

@@ -1,14 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { drawQuorum } from '../../sim/services/etcd/finale.ts';
+import { drawQuorum } from '../../sim/services/etcd/recovery.ts';
 import { whoWaits } from '../../sim/services/etcd/liveness.ts';
-import { type OpenRun, openRun, runScenario } from '../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
+import { openRun, runScenario, type Run } from '../../sim/run/run.ts';
+import { clusterOf, etcd, type EtcdScenario } from '../../sim/services/etcd/service.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
+import type { Workload } from '../../sim/services/etcd/scenario.ts';
 
-const calm: Scenario = {
+const calm: EtcdScenario = {
   name: 'calm',
-  sentence: 'Nothing goes wrong.',
-  members: 3,
+  description: 'Nothing goes wrong.',
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 1,
   durationMs: 60_000,
   *workload(client) {
@@ -24,7 +25,7 @@ const calm: Scenario = {
 const seconds = 1_000_000_000;
 
 interface Standing {
-  readonly run: OpenRun;
+  readonly run: Run;
   readonly leader: number;
   readonly others: readonly [number, number];
 }
@@ -33,21 +34,25 @@ interface Standing {
 function led(): Standing {
   const run = openRun({ scenario: calm, seed: '1' });
   run.runUntil(2 * seconds);
-  const leader = run.cluster.leader();
-  const [one = 0, other = 0] = run.cluster.members.filter((member) => member !== leader);
+  const leader = clusterOf(run).leader();
+  const [one = 0, other = 0] = clusterOf(run).members.filter((member) => member !== leader);
   return { run, leader, others: [one, other] };
 }
 
 /** What the lines say of a member, after so many more seconds. */
 function told({ run }: Standing, member: number, afterS: number): string {
-  run.runUntil(run.cluster.world.scheduler.nowNs + afterS * seconds);
-  return whoWaits(run.cluster).find((line) => line.startsWith(`n${member} `)) ?? '';
+  run.runUntil(run.nowNs + afterS * seconds);
+  return (
+    whoWaits(clusterOf(run))
+      .map(({ message }) => message)
+      .find((line) => line.startsWith(`n${member} `)) ?? ''
+  );
 }
 
 describe('who waits for what', () => {
   it('is nobody for anything in a cluster that is well', () => {
     const standing = led();
-    const lines = whoWaits(standing.run.cluster);
+    const lines = whoWaits(clusterOf(standing.run)).map(({ message }) => message);
     expect(lines).toHaveLength(3);
     for (const line of lines) expect(line).not.toMatch(/needs|cut|down|paused/);
     expect(told(standing, standing.leader, 0)).toMatch(/^n\d leads term \d+, /);
@@ -56,7 +61,7 @@ describe('who waits for what', () => {
   it('a leader for acknowledgements that a cut link takes away', () => {
     const standing = led();
     const { leader, others, run } = standing;
-    run.cluster.intervene({ kind: 'cut', from: [leader], to: others });
+    run.injector.apply({ kind: 'cut', from: [leader], to: others });
     expect(told(standing, leader, 0.2)).toMatch(
       new RegExp(
         `entry \\d+ needs 2 of 3 and is on n${leader}: .*the link from n${leader} to n${others[0]} is cut`,
@@ -70,7 +75,7 @@ describe('who waits for what', () => {
   it('tells a link that holds back from one that is cut', () => {
     const standing = led();
     const { leader, others, run } = standing;
-    run.cluster.intervene({ kind: 'hold', from: others, to: [leader] });
+    run.injector.apply({ kind: 'hold', from: others, to: [leader] });
     expect(told(standing, leader, 0.2)).toContain(
       `the link from n${others[1]} to n${leader} holds back what is sent`,
     );
@@ -79,8 +84,8 @@ describe('who waits for what', () => {
   it('a leader for members that are paused or down, and they for nothing', () => {
     const standing = led();
     const { leader, others, run } = standing;
-    run.cluster.intervene({ kind: 'pause', member: others[0] });
-    run.cluster.intervene({ kind: 'crash', member: others[1], mode: 'drop' });
+    run.injector.apply({ kind: 'pause', member: others[0] });
+    run.injector.apply({ kind: 'crash', member: others[1], mode: 'drop' });
     const line = told(standing, leader, 0.2);
     expect(line).toContain(`n${others[0]} is paused`);
     expect(line).toContain(`n${others[1]} is down: it lost power`);
@@ -91,12 +96,12 @@ describe('who waits for what', () => {
   it('a leader for disks that stand still', () => {
     const standing = led();
     const { leader, others, run } = standing;
-    run.cluster.intervene({ kind: 'atlas', mode: 'unrestricted' });
-    for (const member of others) run.cluster.intervene({ kind: 'diskStall', member });
+    run.injector.apply({ kind: 'atlas', mode: 'unrestricted' });
+    for (const member of others) run.injector.apply({ kind: 'diskStall', member });
     expect(told(standing, leader, 0.2)).toContain(`n${others[0]} can not answer: its disk completes no sync`);
     expect(told(standing, others[0], 0)).toContain('; its disk completes no sync');
-    run.cluster.intervene({ kind: 'crash', member: others[0], mode: 'drop' });
-    run.cluster.intervene({ kind: 'restart', member: others[0] });
+    run.injector.apply({ kind: 'crash', member: others[0], mode: 'drop' });
+    run.injector.apply({ kind: 'restart', member: others[0] });
     expect(told(standing, others[0], 0.2)).toBe(
       `n${others[0]} waits for its disk to start, which stands still`,
     );
@@ -106,9 +111,9 @@ describe('who waits for what', () => {
     const standing = led();
     const { leader, others, run } = standing;
     const [alone, gone] = others;
-    run.cluster.intervene({ kind: 'crash', member: gone, mode: 'drop' });
-    run.cluster.intervene({ kind: 'cut', from: [leader], to: [alone] });
-    run.cluster.intervene({ kind: 'cut', from: [alone], to: [leader] });
+    run.injector.apply({ kind: 'crash', member: gone, mode: 'drop' });
+    run.injector.apply({ kind: 'cut', from: [leader], to: [alone] });
+    run.injector.apply({ kind: 'cut', from: [alone], to: [leader] });
     const line = told(standing, alone, 6);
     expect(line).toMatch(
       /asks whether it may stand for election after term \d+, needs 2 of 3 to agree, itself one of them: /,
@@ -121,16 +126,16 @@ describe('who waits for what', () => {
     const standing = led();
     const { leader, others, run } = standing;
     const [candidate, voter] = others;
-    run.cluster.intervene({ kind: 'crash', member: leader, mode: 'drop' });
-    const stands = (): boolean => run.cluster.processes[candidate - 1]?.member?.role === 'candidate';
+    run.injector.apply({ kind: 'crash', member: leader, mode: 'drop' });
+    const stands = (): boolean => clusterOf(run).processes[candidate - 1]?.member?.role === 'candidate';
     // In small steps: between the request for a vote and the answer there is a millisecond.
-    while (!stands() && run.cluster.world.scheduler.nowNs < 50 * seconds) {
-      run.runUntil(run.cluster.world.scheduler.nowNs + 100_000);
-      if (run.cluster.leader() !== 0) run.cluster.intervene({ kind: 'crash', member: voter, mode: 'drop' });
-      if (run.cluster.leader() === voter) run.cluster.intervene({ kind: 'restart', member: voter });
+    while (!stands() && run.nowNs < 50 * seconds) {
+      run.runUntil(run.nowNs + 100_000);
+      if (clusterOf(run).leader() !== 0) run.injector.apply({ kind: 'crash', member: voter, mode: 'drop' });
+      if (clusterOf(run).leader() === voter) run.injector.apply({ kind: 'restart', member: voter });
     }
     expect(stands()).toBe(true);
-    run.cluster.intervene({ kind: 'cut', from: [voter], to: [candidate] });
+    run.injector.apply({ kind: 'cut', from: [voter], to: [candidate] });
     expect(told(standing, candidate, 0)).toMatch(
       new RegExp(
         `^n${candidate} stands for election in term \\d+, needs the votes of 2 of 3 and has n${candidate}: `,
@@ -142,18 +147,22 @@ describe('who waits for what', () => {
   it('a follower for a leader that is gone, and a client for members that it does not reach', () => {
     const standing = led();
     const { leader, others, run } = standing;
-    run.cluster.intervene({ kind: 'pause', member: leader });
-    run.cluster.intervene({ kind: 'cut', from: [4], to: others });
+    run.injector.apply({ kind: 'pause', member: leader });
+    run.injector.apply({ kind: 'cut', from: [4], to: others });
     expect(told(standing, others[0], 0.05)).toContain(`waits for n${leader}, which is paused`);
-    expect(whoWaits(run.cluster).at(-1)).toBe(`c1 does not reach n${others.join(', n')}`);
+    expect(
+      whoWaits(clusterOf(run))
+        .map(({ message }) => message)
+        .at(-1),
+    ).toBe(`c1 does not reach n${others.join(', n')}`);
   });
 });
 
 describe('the end of a run', () => {
   /** Both followers stay down: nobody restarts them but the end. */
-  const halfDown: Scenario = {
+  const halfDown: EtcdScenario = {
     ...calm,
-    members: 5,
+    machines: { etcd: etcd({ members: 5 }) },
     durationMs: 5000,
     *nemesis(story) {
       const leader = yield* story.untilLeader();
@@ -162,7 +171,7 @@ describe('the end of a run', () => {
   };
 
   /** Auth is enabled, and no client signs in. */
-  const locked: Scenario = {
+  const locked: EtcdScenario = {
     ...calm,
     durationMs: 4000,
     *workload(client) {
@@ -196,7 +205,7 @@ describe('the end of a run', () => {
   it('asks the quorum alone also while the clients’ scripts go on, without writing anything', () => {
     const scenario = { ...halfDown, windDownMs: 1000 };
     const { info, trace } = runScenario({ scenario, seed: '1' });
-    expect(info.verdict.violations.filter(({ check }) => check === 'progress after healing')).toEqual([]);
+    expect(info.verdict.violations.filter(({ id }) => id === 'etcd/progress')).toEqual([]);
     const rows = eventsOfKind(trace, 'intervene')
       .concat(eventsOfKind(trace, 'note'))
       .sort((a, b) => a - b);
@@ -209,36 +218,38 @@ describe('the end of a run', () => {
   });
 
   it('asks the quorum for a read as its root, where users have to sign in', () => {
-    const scenario = { ...halfDown, workload: locked.workload, windDownMs: 1000 };
+    const scenario = { ...halfDown, workload: locked.workload as Workload, windDownMs: 1000 };
     const { info, trace } = runScenario({ scenario, seed: '1' });
     const notes = eventsOfKind(trace, 'note').map((row) => trace.text(row, 0));
     expect(notes.join('\n')).toMatch(/n\d answers: ok/);
     // After the healing nobody can write; before, the quorum answered, or that would be told.
-    expect(info.verdict.violations.map(({ sentence }) => sentence).join()).not.toContain('others cut off');
+    expect(info.verdict.violations.map(({ message }) => message).join()).not.toContain('others cut off');
   });
 
   it('asks no quorum alone of a cluster in which all is well, or whose members changed', () => {
     const { run, others } = led();
-    expect(drawQuorum(run.cluster)).toBeNull();
-    run.cluster.intervene({ kind: 'pause', member: others[0] });
-    expect(drawQuorum(run.cluster)).toHaveLength(2);
-    run.cluster.intervene({ kind: 'admin', via: others[1], request: 'removeMember', member: others[0] });
-    expect(drawQuorum(run.cluster)).toBeNull();
+    expect(drawQuorum(clusterOf(run))).toBeNull();
+    run.injector.apply({ kind: 'pause', member: others[0] });
+    expect(drawQuorum(clusterOf(run))).toHaveLength(2);
+    run.injector.apply({ kind: 'admin', via: others[1], request: 'removeMember', member: others[0] });
+    expect(drawQuorum(clusterOf(run))).toBeNull();
   });
 
   it('draws no member whose copy is damaged', () => {
     const { run, leader, others } = led();
-    run.cluster.intervene({ kind: 'diskFaults', member: others[0], faults: { syncError: true } });
-    run.cluster.intervene({ kind: 'pause', member: leader });
-    expect(drawQuorum(run.cluster)).toEqual([leader, others[1]].sort((a, b) => a - b));
+    run.injector.apply({ kind: 'diskFaults', member: others[0], faults: { syncError: true } });
+    run.injector.apply({ kind: 'pause', member: leader });
+    expect(drawQuorum(clusterOf(run))).toEqual([leader, others[1]].sort((a, b) => a - b));
   });
 
   it('explains who waits for what if nobody can write', () => {
     const { verdict } = runScenario({ scenario: locked, seed: '1' }).info;
     const [violation] = verdict.violations;
-    expect(violation?.check).toBe('progress after healing');
-    expect(violation?.sentence).toMatch(/^no client could write within 20 s after healing; n\d leads$/);
-    expect(violation?.lines).toHaveLength(3);
-    expect(violation?.lines.join('\n')).toMatch(/n\d leads term \d+, all \d+ entries are committed/);
+    expect(violation?.id).toBe('etcd/progress');
+    expect(violation?.message).toMatch(/^no client could write within 20 s after healing; n\d leads$/);
+    expect(violation?.details.map(({ message }) => message)).toHaveLength(3);
+    expect(violation?.details.map(({ message }) => message).join('\n')).toMatch(
+      /n\d leads term \d+, all \d+ entries are committed/,
+    );
   });
 });

@@ -84,9 +84,9 @@ describe('virtual network', () => {
     const net = network();
     net.startHolding(1, 2);
     expect(net.send(1, 2, 0).fate).toBe('hold');
-    net.hold(1, 2, 'a');
-    net.hold(1, 2, 'b');
-    expect(net.mend(1, 2)).toEqual(['a', 'b']);
+    const messages = ['a', 'b'].map((name) => ({ name, release() {}, lose() {} }));
+    for (const message of messages) net.hold(1, 2, message);
+    expect(net.mend(1, 2)).toEqual(messages);
     expect(net.mend(1, 2)).toEqual([]);
   });
 

@@ -3,7 +3,7 @@
  * model/faults.ts.
  */
 import type { Flag } from '../model/flags.ts';
-import { translated } from '../model/text.ts';
+import { translated, translatedMessage } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 import { eventAlpha, font, type Frame, stretch, xOf } from './frame.ts';
 import { fitText, hatch, roundedRect, textWidth } from './pen.ts';
@@ -71,7 +71,10 @@ function place(frame: Frame, flag: Flag, placed: Placed[]): void {
   const { context } = frame;
   const x = xOf(frame, flag.atNs);
   const text = (
-    marks[flag.kind] + (flag.kind === 'note' && flag.short === '' ? '\u2026' : translated(flag.short))
+    marks[flag.kind] +
+    (flag.kind === 'note' && flag.short === ''
+      ? '\u2026'
+      : translatedMessage(flag.shortDescription) || translated(flag.short))
   ).trim();
   const width = textWidth(context, flagFont(flag), text) + 2 * flagSize.padding;
   if (x + width < 0 || x > frame.width) return;
@@ -97,7 +100,11 @@ function lengthen(frame: Frame, one: Placed, placed: readonly Placed[]): void {
   const room = Math.min(420, limit - one.x) - 2 * flagSize.padding;
   const wordsFont = flagFont(one.flag);
   const measure = (text: string): number => textWidth(context, wordsFont, text);
-  const longer = fitText(marks[one.flag.kind] + translated(one.flag.words), room, measure);
+  const longer = fitText(
+    marks[one.flag.kind] + (translatedMessage(one.flag.description) || translated(one.flag.words)),
+    room,
+    measure,
+  );
   // A few more letters of a sentence say less than the short words do.
   const cut = longer.endsWith('\u2026') && longer.length < one.text.length + 10;
   if (cut || longer.length <= one.text.length) return;
@@ -157,7 +164,7 @@ export function drawCuts(frame: Frame): void {
     const seen = stretch(frame, cut.startNs, cut.endNs);
     if (seen === null) continue;
     for (const member of cut.cutOff) {
-      const lane = model.members[member - 1];
+      const lane = model.machines[member - 1];
       const row = lane && rows.byLane.get(lane.id);
       if (row === undefined) continue;
       context.fillStyle = alpha(palette.fault, palette.name === 'light' ? 0.06 : 0.13);

@@ -10,6 +10,7 @@ import { drawClientNotes, drawOperationPath, drawOperations } from './operations
 import { addCross, type Pen, roundedRect } from './pen.ts';
 import type { Row } from './rows.ts';
 import { drawWatches } from './watches.ts';
+import { isMachine } from '../model/lanes.ts';
 
 /** From the back to the front. */
 const layers: readonly ((frame: Frame) => void)[] = [
@@ -84,7 +85,7 @@ function drawGrid(frame: Frame): void {
 function drawBackground(frame: Frame): void {
   const { context, palette, rows, width } = frame;
   rows.list.forEach((row, i) => {
-    if (row.lane.kind !== 'member' || i % 2 === 0) return;
+    if (!isMachine(row.lane) || i % 2 === 0) return;
     context.fillStyle = palette.stripe;
     context.fillRect(0, row.y, width, row.height);
   });
@@ -115,7 +116,8 @@ function drawRareMarks(frame: Frame): void {
     if (rare === undefined) continue;
     for (const sort of rareSorts) {
       const mark = marksOf[sort];
-      if (mark === undefined || mark.lane !== row.lane.kind || (single && !mark.single)) continue;
+      if (mark === undefined || (mark.lane === 'member') !== isMachine(row.lane) || (single && !mark.single))
+        continue;
       // One path for all marks of a sort: a canvas takes its time per stroke, not per point.
       frame.context.beginPath();
       visitColumns(rare[sort], startNs, endNs, columns, (column) =>

@@ -24,6 +24,7 @@ import { font, type Frame, messageAlpha, xOf } from './frame.ts';
 import { cross, LabelSlots, type Pen, textWidth } from './pen.ts';
 import { bandHeight, operationBarHeight, type Row } from './rows.ts';
 import { groupColor, type Palette, type Rgb, rgbOf } from './theme.ts';
+import { isMachine } from '../model/lanes.ts';
 
 interface ArrowLine {
   readonly x0: number;
@@ -52,7 +53,7 @@ export function arrowLine(frame: Frame, row: number): ArrowLine | null {
 
 /** Arrows begin and end at the edge of the band, which is as thick as the member's role at that moment. */
 function clearance(frame: Frame, row: Row, atNs: number): number {
-  if (row.lane.kind !== 'member') return operationBarHeight(row) / 2;
+  if (!isMachine(row.lane)) return operationBarHeight(row) / 2;
   const life = frame.model.lives.get(row.lane.id);
   const span = life && spanAt(life.roles, atNs);
   return span === undefined ? gap : bandHeight(span.role) / 2 + gap;
@@ -263,7 +264,7 @@ const stackOrder = [1, 2, 3, 4, 0, 5] as const;
 export function drawDensity(frame: Frame): void {
   if (frame.detail !== 'density') return;
   const stacks = frame.rows.list
-    .filter((row) => row.lane.kind === 'member')
+    .filter((row) => isMachine(row.lane))
     .flatMap((row) => {
       const traffic = frame.model.traffic[row.lane.id];
       return [stackOf(frame, row, -1, traffic?.sent), stackOf(frame, row, 1, traffic?.received)];

@@ -72,7 +72,7 @@ function drawOperation(frame: Frame, row: Row, operation: Operation, nextNs: num
   const y = row.center - height / 2;
   const width = Math.max(1.2, seen.width - 0.5);
   const color = groupColor(palette, Group.client);
-  if (operation.illegal !== '') drawIllegal(frame, seen.x, y, width, height);
+  if (operation.illegal !== null) drawIllegal(frame, seen.x, y, width, height);
   else if (operation.status === Status.unknown) {
     const tail = Math.min(openEndPixels, xOf(frame, nextNs) - seen.x - width - 3);
     drawUnknown(frame, { x: seen.x, y, width, height }, operation.returnEvent < 0 ? 0 : tail);
@@ -172,7 +172,7 @@ function drawOperationWords(frame: Frame, operation: Operation, row: Row, barX: 
     context.fillRect(x - 2, center - 6, measure(text) + 4, 13);
   }
   context.font = wordsFont;
-  const solid = operation.status === Status.ok && operation.illegal === '' && isWrite(operation);
+  const solid = operation.status === Status.ok && operation.illegal === null && isWrite(operation);
   context.fillStyle = solid ? inkOn(groupColor(palette, Group.client)) : palette.ink;
   context.textAlign = 'left';
   context.textBaseline = 'middle';
@@ -291,15 +291,15 @@ const noteColumnWidth = 2;
 export function drawClientNotes(frame: Frame): void {
   const { context, model, palette, rows, width, window } = frame;
   for (const row of rows.list) {
-    const notes = row.lane.kind === 'client' ? model.notes.get(row.lane.id) : undefined;
+    const notes = model.notes.get(row.lane.id);
     if (notes === undefined) continue;
     context.fillStyle = alpha(groupColor(palette, Group.client), 0.45);
     const height = Math.min(8, row.height / 2);
     const columns = Math.max(1, Math.ceil(width / noteColumnWidth));
     visitColumns(notes, window.startNs, window.endNs, columns, (column) => {
-      context.fillRect(column * noteColumnWidth, row.center - height / 2, 1, height);
+      context.fillRect(column * noteColumnWidth, noteY(row) - height / 2, 1, height);
     });
-    if (model.info.options.programs === true) drawConsole(frame, row, notes);
+    if (row.lane.kind === 'machine') drawConsole(frame, row, notes);
   }
 }
 
@@ -325,7 +325,12 @@ function drawConsole(frame: Frame, row: Row, { timesNs, refs }: TimeIndex): void
         textWidth(context, wordsFont, text),
       ),
       x,
-      row.center + 0.5,
+      noteY(row) + 0.5,
     );
   }
+}
+
+/** A machine's log is drawn above its band. */
+function noteY({ lane, center }: Row): number {
+  return lane.kind === 'machine' ? center - 13 : center;
 }

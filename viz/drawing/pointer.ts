@@ -1,13 +1,13 @@
 /** What the pointer does on the lanes: zooming and moving, finding what lies below it, saying it, selecting it. */
 import { type D3ZoomEvent, select, zoom, zoomIdentity } from 'd3';
-import { momentText } from '../../sim/trace/moment_text.ts';
+import { momentText } from '../../sim/base/moment_text.ts';
 import { eventSentence, laneName, operationSentence, spanSentence } from '../model/event_words.ts';
 import type { Flag } from '../model/flags.ts';
 import { spanAt } from '../model/members.ts';
 import { messagesTouching } from '../model/messages.ts';
 import { firstEndingAfter, type Operation } from '../model/operations.ts';
 import { rareSorts } from '../model/rare.ts';
-import { translated } from '../model/text.ts';
+import { translated, translatedMessage } from '../model/text.ts';
 import { lowerBound, type TimeIndex } from '../model/trace.ts';
 import { syncNear } from './disk.ts';
 import { h } from './dom.ts';
@@ -16,6 +16,7 @@ import { arrowLine } from './messages.ts';
 import { diskY, operationBarHeight, type Row } from './rows.ts';
 import type { Session } from './session.ts';
 import type { Timeline } from './timeline.ts';
+import { isMachine } from '../model/lanes.ts';
 
 /** Wheel and drag to zoom and pan, hover for words, click to select. */
 export function attachPointer(timeline: Timeline, session: Session, tooltip: Tooltip): void {
@@ -57,7 +58,8 @@ function local(overlay: Element, event: MouseEvent): { readonly x: number; reado
 function pickedWords(session: Session, picked: Picked): string {
   const { model } = session;
   if (picked.kind === 'operation') return operationSentence(model, picked.operation.id);
-  if (picked.kind === 'flag') return translated(picked.flag.words);
+  if (picked.kind === 'flag')
+    return translatedMessage(picked.flag.description) || translated(picked.flag.words);
   if (picked.kind === 'span')
     return spanSentence(model, picked.lane, picked.atNs, laneName(model, picked.lane));
   return eventSentence(model, picked.event);
@@ -146,14 +148,15 @@ export function pick(frame: Frame, x: number, y: number): Picked | null {
   if (row?.lane.kind === 'world') return pickFlag(frame, x);
   const operation = row?.lane.kind === 'client' ? pickOperation(frame, row, x, laneY) : null;
   if (operation !== null) return operation;
-  if (row?.lane.kind === 'member') {
+  if (row !== undefined && isMachine(row.lane)) {
     const sync = Math.abs(laneY - diskY(row)) < 5 ? syncNear(frame, row, x) : undefined;
     if (sync !== undefined) return { kind: 'event', event: sync.startEvent };
   }
   const message = pickMessage(frame, x, laneY);
   if (message !== null) return message;
-  if (row?.lane.kind === 'client') return pickNear(frame, frame.model.notes.get(row.lane.id), x);
-  if (row?.lane.kind !== 'member') return null;
+  if (row === undefined) return null;
+  const note = pickNear(frame, frame.model.notes.get(row.lane.id), x);
+  if (note !== null || row.lane.kind === 'client') return note;
   return pickRare(frame, row, x, laneY) ?? pickSpan(frame, row, atNs, laneY);
 }
 

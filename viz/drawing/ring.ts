@@ -11,7 +11,7 @@
 import { range, select, type Selection } from 'd3';
 import { durationText } from '../../sim/faults/fault.ts';
 import { argument, Kind, roleNames } from '../../sim/trace/kinds.ts';
-import type { Lane } from '../../sim/trace/run_info.ts';
+import type { Lane } from '../../sim/base/lane.ts';
 import { raftLogAt } from '../model/disk.ts';
 import { memberStateAt, Role } from '../model/members.ts';
 import {
@@ -28,6 +28,7 @@ import type { RunModel } from '../model/run_model.ts';
 import { later, t, translated } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 import { alpha, groupColor, inkOn, type Palette, termColor } from './theme.ts';
+import { isEtcdMember } from '../model/lanes.ts';
 
 interface Point {
   readonly x: number;
@@ -215,18 +216,16 @@ export class Ring {
     atNs: number,
     { palette, isUpright, plain, hasLogs: hasRoom = true, phone }: RingView,
   ) {
-    const { members, clients, info } = model;
-    const hasPrograms = info.options.programs === true;
+    const { machines, members, clients } = model;
     this.root = select(element);
     this.model = model;
     this.palette = palette;
     this.plain = plain;
     this.atNs = atNs;
-    this.machines = hasPrograms ? [...members, ...clients] : members;
-    this.clients = hasPrograms ? [] : clients.slice(0, clientsShown);
+    this.machines = machines;
+    this.clients = clients.slice(0, clientsShown);
     const { length } = this.machines;
-    this.isRaft =
-      (info.messageTypes === undefined || hasPrograms) && members.length > 0 && members.length <= detailedMax;
+    this.isRaft = members.length > 0 && members.length <= detailedMax;
     const logs = this.isRaft && hasRoom && plain === null ? members.length : 0;
     const cast = { machines: length, logs, isPlain: plain !== null };
     this.plan = phone === undefined ? screenPlan(cast, isUpright) : phonePlan(cast, phone);
@@ -401,19 +400,21 @@ export class Ring {
   }
 
   /** What a machine is now, and the term that it is in: 0 for none, or none that is shown. */
-  private stateOf({ id, kind }: Lane): { state: string; term: number; sinceNs: number } {
+  private stateOf(lane: Lane): { state: string; term: number; sinceNs: number } {
     const { model, atNs, plain } = this;
     const isNow = ({ startNs, endNs }: { startNs: number; endNs: number }): boolean =>
       startNs <= atNs && atNs <= endNs;
-    const life = model.lives.get(id);
+    const life = model.lives.get(lane.id);
     const [span, gap] = [life?.roles.findLast(isNow), life?.gaps.find(isNow)?.kind];
     // In a system without leaders, such as gossip, nobody follows.
     const hasRoles =
-      this.isRaft ||
-      model.info.messageTypes === undefined ||
-      [...model.lives.values()].some(({ roles }) => roles.some((each) => each.role !== Role.follower));
+      isEtcdMember(lane) ||
+      model.machines.some(
+        ({ id, group }) =>
+          group === lane.group && model.lives.get(id)?.roles.some((each) => each.role !== Role.follower),
+      );
     const role =
-      kind === 'client' || !hasRoles ? 'runs' : plain === 'copies' ? '' : roleNames[span?.role ?? 0];
+      lane.kind === 'machine' || !hasRoles ? 'runs' : plain === 'copies' ? '' : roleNames[span?.role ?? 0];
     const state = gap ?? (span === undefined ? 'off' : (role ?? ''));
     const hasTerm = plain === null || plain === 'terms';
     return { state, term: hasTerm ? (span?.term ?? 0) : 0, sinceNs: span?.startNs ?? 0 };
@@ -431,7 +432,7 @@ export class Ring {
       const color = state === 'down' ? palette.fault : isAway ? palette.faint : own;
       const ink = state === 'leader' ? inkOn(color) : state === 'down' ? palette.faultText : palette.ink;
       const label = this.label(machine, state, term, ink);
-      if (this.isRaft && /follower|andidate/.test(state)) {
+      if (this.isRaft && isEtcdMember(machine) && /follower|andidate/.test(state)) {
         const hasEnded = state !== 'follower' && sinceNs === this.atNs;
         timers.push({
           cx,

@@ -2,12 +2,13 @@
  * Where the lanes lie: faults at the top, members below, and at the bottom clients, keys or watches, as one has chosen. The last three functions
  * say where within its lane something is drawn, for the layers that must meet there.
  */
-import type { Lane } from '../../sim/trace/run_info.ts';
+import type { Lane } from '../../sim/base/lane.ts';
 import { Role } from '../model/members.ts';
 import { type KeyTrack, keyTracks, pack } from '../model/operations.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t } from '../model/text.ts';
 import { type WatchTrack, watchTracks } from '../model/watches.ts';
+import { isMachine } from '../model/lanes.ts';
 
 /** Where a lane lies, in CSS pixels from the top of the lanes' area before scrolling. */
 export interface Row {
@@ -30,6 +31,9 @@ export interface Rows {
 
 const worldHeight = 62;
 const memberHeight = { min: 46, max: 128 };
+/** A machine without roles needs room for its log above its band, and for its disk below. */
+const machineHeight = { min: 46, max: 64 };
+const callHeight = 20;
 const clientHeight = { min: 16, max: 30 };
 const trackHeight = { min: 20, max: 30 };
 const watchHeight = { min: 44, max: 90 };
@@ -37,18 +41,19 @@ const sectionGap = 10;
 
 /**
  * Shares `availableHeight` out; lanes that do not fit at their least height make the rows taller than that. `lower`: what is below the
- * members in place of a lane for each client.
+ * members in place of a lane for each client. `calls`: the rows right below a machine, by its lane.
  */
 export function layOutRows(
   lanes: readonly Lane[],
   availableHeight: number,
   lower: readonly LowerLane[] = clientLanes(lanes),
+  calls: ReadonlyMap<number, readonly LowerLane[]> = new Map(),
 ): Rows {
-  const members = lanes.filter((lane) => lane.kind === 'member');
+  const members = lanes.filter(isMachine);
   const clients = lower;
   const worlds = lanes.filter((lane) => lane.kind === 'world');
   const fixed = worlds.length * worldHeight + (clients.length > 0 ? sectionGap : 0);
-  const free = availableHeight - fixed;
+  const free = availableHeight - fixed - [...calls.values()].flat().length * callHeight;
   const clientShare = clamp((free * 0.28) / Math.max(1, clients.length), lowerHeight(lower[0]));
   const memberShare = clamp(
     (free - clients.length * clientShare) / Math.max(1, members.length),
@@ -61,7 +66,10 @@ export function layOutRows(
     y += height;
   };
   for (const lane of worlds) place({ lane }, worldHeight);
-  for (const lane of members) place({ lane }, memberShare);
+  for (const lane of members) {
+    place({ lane }, lane.kind === 'machine' ? clamp(memberShare, machineHeight) : memberShare);
+    for (const track of calls.get(lane.id) ?? []) place(track, callHeight);
+  }
   if (clients.length > 0) y += sectionGap;
   for (const lane of clients) place(lane, clientShare);
   return { list, byLane: new Map(list.map((row) => [row.lane.id, row])), height: y };
@@ -93,24 +101,29 @@ interface LowerLane {
 
 const firstKeyId = -2;
 const firstWatchId = -1000;
+const firstCallId = -2000;
 
 const keysOfRun = new WeakMap<RunModel, readonly LowerLane[]>();
-const programsOfRun = new WeakMap<RunModel, readonly LowerLane[]>();
+const callsOfRun = new WeakMap<RunModel, ReadonlyMap<number, readonly LowerLane[]>>();
 const watchesOfRun = new WeakMap<RunModel, readonly LowerLane[]>();
 
 /** Made when they are first shown, and kept. */
 export function lowerLanes(model: RunModel, which: LowerLanes): readonly LowerLane[] {
   if (which === 'keys') return kept(keysOfRun, model, byKey);
   if (which === 'watches') return kept(watchesOfRun, model, byWatch);
-  if (model.info.options.programs === true) return kept(programsOfRun, model, byProgram);
   return model.clients.map((lane) => ({ lane }));
 }
 
-function kept(
-  known: WeakMap<RunModel, readonly LowerLane[]>,
+/** The rows for the calls that machines make. A program can have many calls in progress at once. */
+export function callLanes(model: RunModel, which: LowerLanes): ReadonlyMap<number, readonly LowerLane[]> {
+  return which === 'clients' ? kept(callsOfRun, model, byMachine) : new Map();
+}
+
+function kept<Lanes>(
+  known: WeakMap<RunModel, Lanes>,
   model: RunModel,
-  make: (model: RunModel) => readonly LowerLane[],
-): readonly LowerLane[] {
+  make: (model: RunModel) => Lanes,
+): Lanes {
   const lanes = known.get(model) ?? make(model);
   known.set(model, lanes);
   return lanes;
@@ -123,21 +136,19 @@ function byKey({ operations }: RunModel): LowerLane[] {
   }));
 }
 
-/** A Node program's own lane has its life and its console. Its calls lie below, for it makes many at once. */
-function byProgram({ clients, operations }: RunModel): LowerLane[] {
-  let id = firstKeyId;
-  return clients.flatMap((lane): LowerLane[] => [
-    { lane, track: { key: '', place: 0, rows: new Int32Array() } },
-    ...pack(operations, '', [...operations.rowsOf(lane.id)]).map((track) => ({
-      lane: { ...lane, id: id--, name: '' },
+function byMachine({ machines, operations }: RunModel): Map<number, LowerLane[]> {
+  let id = firstCallId;
+  const lanesOf = (machine: number): LowerLane[] =>
+    pack(operations, '', [...operations.rowsOf(machine)]).map((track) => ({
+      lane: { id: id--, kind: 'client', name: '' },
       track,
-    })),
-  ]);
+    }));
+  return new Map(machines.map((machine) => [machine.id, lanesOf(machine.id)]));
 }
 
 function byWatch(model: RunModel): LowerLane[] {
   const tracks = watchTracks(model);
-  return model.clients.flatMap(({ id, name }, i) => {
+  return model.info.lanes.flatMap(({ id, name }, i) => {
     const watches = tracks.filter(({ lane }) => lane === id);
     return watches.length === 0
       ? []

@@ -3,7 +3,7 @@
  */
 import { axisTop, type ScaleLinear, scaleLinear, select, type Selection } from 'd3';
 import { Kind, roleNames } from '../../sim/trace/kinds.ts';
-import { momentText } from '../../sim/trace/moment_text.ts';
+import { momentText } from '../../sim/base/moment_text.ts';
 import { spanAt } from '../model/members.ts';
 import { messagesTouching } from '../model/messages.ts';
 import { noteLane } from '../model/notes.ts';
@@ -15,9 +15,10 @@ import { densityAbove, detailFor, type Frame, manyEvents, tracesAbove, xOf } fro
 import { drawFrame, drawInSteps } from './layers.ts';
 import { arrowLine } from './messages.ts';
 import type { Pen } from './pen.ts';
-import { layOutRows, lowerLanes, operationBarHeight, type Row, type Rows } from './rows.ts';
+import { callLanes, layOutRows, lowerLanes, operationBarHeight, type Row, type Rows } from './rows.ts';
 import type { Session } from './session.ts';
 import { palettes, type Theme } from './theme.ts';
+import { isMachine } from '../model/lanes.ts';
 
 const axisHeight = 30;
 /** Of a run of `manyEvents` the first picture is drawn in pieces of about this many milliseconds. */
@@ -102,7 +103,7 @@ export class Timeline {
     this.width = Math.max(50, stage.clientWidth);
     this.height = Math.max(50, stage.clientHeight - axisHeight);
     const { model, lowerLanes: shown } = this.session;
-    this.rows = layOutRows(model.info.lanes, this.height, lowerLanes(model, shown));
+    this.rows = layOutRows(model.info.lanes, this.height, lowerLanes(model, shown), callLanes(model, shown));
     const ratio = Math.min(2, devicePixelRatio || 1);
     this.canvas.width = Math.round(this.width * ratio);
     this.canvas.height = Math.round(this.height * ratio);
@@ -369,7 +370,7 @@ function drawGutter(gutter: HTMLElement, frame: Frame, atNs: number, session: Se
       const element = h(
         'div',
         { class: `lane-label ${row.lane.kind}`, 'data-lane': row.lane.id },
-        h('span', { class: 'lane-name' }, name),
+        h('span', { class: 'lane-name', title: name }, name),
         state,
       );
       label = { element, state, place: '', words: '' };
@@ -396,7 +397,7 @@ function drawGutter(gutter: HTMLElement, frame: Frame, atNs: number, session: Se
 
 /** A member's role and term at a moment, or that it is down; '' for other lanes. */
 export function stateText(row: Row, atNs: number, session: Session): string {
-  if (row.lane.kind !== 'member') return '';
+  if (!isMachine(row.lane)) return '';
   const { lives, durationNs } = session.model;
   const life = lives.get(row.lane.id);
   if (life === undefined) return '';
@@ -407,5 +408,6 @@ export function stateText(row: Row, atNs: number, session: Session): string {
   if (gap !== undefined) return translated(gap.kind);
   const span = spanAt(life.roles, Math.min(atNs, durationNs - 1));
   if (span === undefined) return '';
+  if (row.lane.kind === 'machine') return t`running`;
   return `${translated(plainName(roleNames[span.role] ?? ''))} t${span.term}`;
 }

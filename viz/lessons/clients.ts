@@ -1,6 +1,6 @@
 /** Lessons on what clients are promised: a read, a lease, and room to write. */
 import type { RunModel } from '../model/run_model.ts';
-import { t, translated } from '../model/text.ts';
+import { t, translated, translatedMessage } from '../model/text.ts';
 import {
   begins,
   between,
@@ -21,7 +21,7 @@ import {
 
 // --- read index
 
-const stale: Find = returns(({ illegal }) => illegal !== '');
+const stale: Find = returns(({ illegal }) => illegal !== null);
 const isRead = ({ kind }: { readonly kind: number }): boolean => kind === 1;
 
 /** A read on a client whose reads go to the member that is cut off: its answer never comes. */
@@ -72,7 +72,7 @@ export const readIndex: Lesson = {
       waits: 'another read',
       when: begins(isRead),
       camera: { beforeMs: 30, afterMs: 25 },
-      text: ({ run }) => t`The checker says: ${translated(violationOf(run)?.sentence ?? '')}.`,
+      text: ({ run }) => t`The checker says: ${translatedMessage(violationOf(run))}.`,
       question: {
         ask: 'Had the read begun before that write was acknowledged, would the old value be right?',
         choices: [
@@ -83,7 +83,7 @@ export const readIndex: Lesson = {
         right: 0,
       },
       reveal: (run, after) =>
-        returns(({ illegal }) => illegal !== '')(run, after) < 0 ? itsReturn(run, after) : after,
+        returns(({ illegal }) => illegal !== null)(run, after) < 0 ? itsReturn(run, after) : after,
       answer:
         'Yes. While two operations overlap either may come first. But this write’s client had its answer before the read began: whoever is told “done” must find it done, wherever they ask.',
       assert: {

@@ -277,7 +277,7 @@ export function operationOf(run: RunModel, at: number): Operation | undefined {
 export function leaderAt(run: RunModel, at: number): number {
   let leader = 0;
   let term = -1;
-  for (const { id } of run.members) {
+  for (const { id } of run.machines) {
     const { role, gap } = stateOf(run, id, at);
     if (role?.role !== 3 || gap?.kind === 'down' || role.term <= term) continue;
     leader = id;

@@ -2,7 +2,7 @@
 import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { t, translated } from '../model/text.ts';
+import { t, translatedMessage } from '../model/text.ts';
 import {
   arg,
   becomes,
@@ -324,7 +324,7 @@ const ownTerm = (run: RunModel, at: number): number => arg(run, at, 'role', 'ter
 const leadsAgain: Find = thereafter(leads, thereafter(leads, leads));
 
 function brokenLine(run: RunModel): string {
-  return run.info.verdict.violations.find(({ check }) => check === 'leader completeness')?.sentence ?? '';
+  return translatedMessage(run.info.verdict.violations.find(({ id }) => id === 'raft/leader-completeness'));
 }
 
 export const figure8: Lesson = {
@@ -434,7 +434,7 @@ export const figure8: Lesson = {
         right: 1,
       },
       reveal: event('violation'),
-      answer: ({ run }) => t`It is lost. The checker: ${translated(brokenLine(run))}.`,
+      answer: ({ run }) => t`It is lost. The checker: ${brokenLine(run)}.`,
       assert: {
         says: 'The check “leader completeness” found it.',
         holds: ({ run }) => brokenLine(run) !== '',

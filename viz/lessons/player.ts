@@ -1,7 +1,7 @@
 /**
  * Takes somebody through a lesson beside its run: the text and the question, the stretch of time in view, and a curtain over what comes after.
  */
-import { momentText } from '../../sim/trace/moment_text.ts';
+import { momentText } from '../../sim/base/moment_text.ts';
 import { button, type Child, h, replaceChildren } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import type { Timeline } from '../drawing/timeline.ts';

@@ -7,6 +7,7 @@ import { pick, type Picked } from '../drawing/pointer.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { t, translated } from '../model/text.ts';
 import type { Act, LifeState, Target } from './acts.ts';
+import { isMachine } from '../model/lanes.ts';
 
 /** A menu's corner in the window, or a box beside which it stands; null: in the middle. */
 export type MenuPlace = { readonly x: number; readonly y: number } | DOMRect | null;
@@ -58,9 +59,7 @@ export class ActMenu {
         'div',
         { role: 'group', 'aria-label': translated(name) },
         h('div', { class: 'act-group', 'aria-hidden': 'true' }, translated(name)),
-        ...acts
-          .filter(({ group }) => group === name)
-          .map((act) => this.item(translated(act.words), () => choose(act))),
+        ...acts.filter(({ group }) => group === name).map((act) => this.item(act.words, () => choose(act))),
       ),
     );
     if (more.length === 0) return groups;
@@ -160,7 +159,8 @@ function link(from: number, to: number, type: number): Target {
 
 export function laneTarget(model: RunModel, lane: number, atNs: number): Target {
   const found = model.info.lanes.find(({ id }) => id === lane);
-  if (found?.kind === 'member') return { kind: 'member', member: lane, life: lifeAt(model, lane, atNs) };
+  if (found !== undefined && isMachine(found))
+    return { kind: 'member', member: lane, life: lifeAt(model, lane, atNs) };
   return found?.kind === 'client' ? { kind: 'client', endpoint: lane } : { kind: 'cluster' };
 }
 

@@ -2,18 +2,22 @@
  * What a person can do to a run, by what was pointed at: a member, a client, a link, the whole cluster. Each fault offers itself (sim/faults);
  * what is made of several, such as a partition, and calls of clients are put together here.
  */
-import type { ClientCall } from '../../sim/faults/client.ts';
-import {
-  type Act as FaultAct,
-  actsWith,
-  type InterventionAction,
-  needsEtcd,
-} from '../../sim/faults/intervention.ts';
+import type { ClientCall } from '../../sim/services/etcd/faults/client.ts';
+import { type InterventionAction } from '../../sim/faults/intervention.ts';
 import type { MessageTypeName } from '../../core/raft/message_names.ts';
-import type { Lane } from '../../sim/trace/run_info.ts';
-import { later, t, translated } from '../model/text.ts';
+import type { Lane } from '../../sim/base/lane.ts';
+import { later, t, translated, translatedMessage } from '../model/text.ts';
+import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
+import type { Target as FaultTarget } from '../../sim/faults/fault.ts';
+import { hasEtcdClients, isEtcdMember, isMachine } from '../model/lanes.ts';
 
-export interface Act extends FaultAct {
+/** An entry of the menu: faults that are applied together, in this order. */
+export interface Act {
+  readonly id: string;
+  /** In the current language. */
+  readonly words: string;
+  readonly group: string;
+  readonly actions: readonly InterventionAction[];
   /** A form asks for the particulars first, and begins with this; `actions` is then only the plainest of its kind. */
   readonly asks?: CallStart;
 }
@@ -45,16 +49,19 @@ export type Target =
 /** Who is there. */
 export interface Shape {
   readonly machines: readonly number[];
+  readonly etcdMembers: readonly number[];
   readonly clients: readonly number[];
+  readonly hasEtcdClients: boolean;
   readonly names: ReadonlyMap<number, string>;
 }
 
 export function shapeOf(lanes: readonly Lane[]): Shape {
-  const of = (kind: Lane['kind']): number[] =>
-    lanes.filter((lane) => lane.kind === kind).map((lane) => lane.id);
+  const of = (matches: (lane: Lane) => boolean): number[] => lanes.filter(matches).map((lane) => lane.id);
   return {
-    machines: of('member'),
-    clients: of('client'),
+    machines: of(isMachine),
+    etcdMembers: of(isEtcdMember),
+    clients: of(({ kind }) => kind === 'client'),
+    hasEtcdClients: hasEtcdClients(lanes),
     names: new Map(lanes.map(({ id, name }) => [id, name])),
   };
 }
@@ -66,8 +73,33 @@ export function targetName(target: Target, { names }: Shape): string {
   return t`the cluster`;
 }
 
+function actsWith(target: FaultTarget): Act[] {
+  return builtInFaults.menu(target).map(({ id, label, group, action }) => ({
+    id,
+    group,
+    words: translatedMessage(label),
+    actions: [action],
+  }));
+}
+
 /** Everything that can be done to a target, in the order of the menu. Each fault says itself what it offers (sim/faults). */
 export function actsOn(target: Target, shape: Shape): readonly Act[] {
+  const acts = allActsOn(target, shape);
+  return isEtcdTarget(target, shape)
+    ? acts
+    : acts.filter(({ actions }) => actions.every((action) => builtInFaults.isGeneric(action)));
+}
+
+/** Whether etcd's own faults apply to the target, besides the generic ones. */
+function isEtcdTarget(target: Target, shape: Shape): boolean {
+  const isEtcd = (endpoint: number): boolean =>
+    shape.clients.includes(endpoint) ? shape.hasEtcdClients : shape.etcdMembers.includes(endpoint);
+  if (target.kind === 'cluster') return shape.etcdMembers.length > 0;
+  if (target.kind === 'link') return isEtcd(target.from) && isEtcd(target.to);
+  return isEtcd(target.kind === 'member' ? target.member : target.endpoint);
+}
+
+function allActsOn(target: Target, shape: Shape): readonly Act[] {
   if (target.kind === 'cluster')
     return [...inOrder([...actsWith(target), ...splitActs(shape)]), ...wholeActs(shape)];
   if (target.kind === 'client') return clientActs(target.endpoint, shape);
@@ -77,20 +109,15 @@ export function actsOn(target: Target, shape: Shape): readonly Act[] {
   const isProcess = ({ group }: Act): boolean => group === 'Process';
   return [
     ...own.filter(isProcess),
-    ...(shape.clients.length === 0 ? [] : callActs(t`Ask it, through a client`, 1, member, ['put', 'get'])),
+    ...(!shape.hasEtcdClients ? [] : callActs(t`Ask it, through a client`, 1, member, ['put', 'get'])),
     ...partitionActs(member, shape),
     ...own.filter((act) => !isProcess(act)),
   ];
 }
 
-/** The same where machines run another program than etcd. */
-export function actsOnOwnSystem(target: Target, shape: Shape): readonly Act[] {
-  return actsOn(target, shape).filter(({ actions }) => !actions.some(needsEtcd));
-}
-
 /** Where an act stands among those of its target. One that is not named here comes last. */
 const places = (
-  'crash power tear stop resume pause lead heal ' +
+  'kill power tear stop resume pause lead heal ' +
   'split lossy slow usual slow-20 slow-200 disk-usual stall ' +
   'release lying fast slow-clock right forward back freeze ' +
   'thaw drop drop-type hold-type drop-both hold let-through reverse ' +
@@ -196,7 +223,7 @@ function clientActs(endpoint: number, { machines }: Shape): Act[] {
 function linkActs(link: Extract<Target, { kind: 'link' }>, { names, machines }: Shape): Act[] {
   const [from, to] = [[link.from], [link.to]];
   const back = `${names.get(link.to) ?? ''} \u2192 ${names.get(link.from) ?? ''}`;
-  const group = 'Link';
+  const group = later('Network link');
   // Only members send each other raft messages.
   const isRaft = machines.includes(link.from) && machines.includes(link.to);
   const { type: _, ...bare } = link;
@@ -226,7 +253,8 @@ function splitActs({ machines }: Shape): Act[] {
   return machines.length > 1 ? [split] : [];
 }
 
-function wholeActs({ machines, clients }: Shape): Act[] {
+function wholeActs(shape: Shape): Act[] {
+  const { machines } = shape;
   const group = 'Cluster';
   return [
     {
@@ -241,6 +269,6 @@ function wholeActs({ machines, clients }: Shape): Act[] {
       group,
       actions: machines.map((member) => ({ kind: 'restart', member })),
     },
-    ...(clients.length === 0 ? [] : callActs(t`Ask a client to`, 1, 0, ['put', 'get', 'watch'])),
+    ...(!shape.hasEtcdClients ? [] : callActs(t`Ask a client to`, 1, 0, ['put', 'get', 'watch'])),
   ];
 }

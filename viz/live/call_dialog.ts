@@ -1,5 +1,5 @@
 /** The form for a client's call, with the fields that its kind has. Fetched when somebody first asks. */
-import type { ClientCall } from '../../sim/faults/client.ts';
+import type { ClientCall } from '../../sim/services/etcd/faults/client.ts';
 import type { InterventionAction } from '../../sim/faults/intervention.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import { later, t, translated } from '../model/text.ts';
@@ -26,7 +26,7 @@ export class CallDialog {
     choose: (request: CallRequest) => void,
   ): void {
     const { fields } = this;
-    const members = named(shape, shape.machines);
+    const members = named(shape, shape.etcdMembers);
     const clients = shape.clients.map((endpoint, at) =>
       h('option', { value: at + 1 }, shape.names.get(endpoint) ?? ''),
     );

@@ -1,14 +1,15 @@
 /** Asking a client by hand: a form, an intervention, and what came of it in a list below the live run's bar. */
 import { durationText } from '../../sim/faults/fault.ts';
-import { type InterventionAction, interventionWords } from '../../sim/faults/intervention.ts';
+import { type InterventionAction } from '../../sim/faults/intervention.ts';
 import { argument, Kind } from '../../sim/trace/kinds.ts';
-import { momentText } from '../../sim/trace/moment_text.ts';
+import { momentText } from '../../sim/base/moment_text.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { later, t, translated } from '../model/text.ts';
+import { later, t, translated, translatedMessage } from '../model/text.ts';
 import type { CallStart, Shape } from './acts.ts';
 import type { CallDialog, CallRequest } from './call_dialog.ts';
 import type { LiveRun } from './live_run.ts';
+import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 
 /** A call is answered by then, or its client gives up. */
 const answerNsMax = 3_000_000_000;
@@ -105,7 +106,7 @@ class Answers {
 
 /** The answer to what is asked at this event of the run; `open` as long as there is none. */
 function answerOf(model: RunModel, event: number, action: AskedAction): Answer {
-  const words = translated(interventionWords([action]).long);
+  const words = translatedMessage(builtInFaults.flag([action], model.info).long);
   const [effect] = model.effects.of(event);
   if (action.request.kind === 'watch') return { words, ...heard(model, event, effect) };
   if (action.request.kind === 'stopKeeping') return { event, words, result: t`done`, state: 'ok' };

@@ -1,10 +1,12 @@
 /** Two dialogs: how a fork is to go on, and the list of all runs that were made of one. Fetched when somebody first asks. */
-import { type Intervention, interventionWords, isWord } from '../../sim/faults/intervention.ts';
-import { momentText } from '../../sim/trace/moment_text.ts';
+import { type Intervention, isWord } from '../../sim/faults/intervention.ts';
+import { momentText } from '../../sim/base/moment_text.ts';
 import { button, type Child, h, replaceChildren } from '../drawing/dom.ts';
-import { later, t, translated } from '../model/text.ts';
+import { later, t, translated, translatedMessage } from '../model/text.ts';
 import type { ForkRest } from '../model/worker_protocol.ts';
 import { type Branch, type ForkChoice, hasNearest, type LoadedRun, type Workshop } from './workshop.ts';
+import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
+import type { FaultNames } from '../../sim/faults/registry.ts';
 
 interface ForksActions {
   readonly show: (branch: Branch<LoadedRun>) => void;
@@ -107,7 +109,7 @@ export class ForksDialog {
 
   private done({ run }: Branch<LoadedRun>): Child[] {
     const { interventions } = run.model.info;
-    const rows = interventions.slice(0, shownMax).map((each, at) => this.doneRow(each, at));
+    const rows = interventions.slice(0, shownMax).map((each, at) => this.doneRow(each, at, run.model.info));
     const more = interventions.length - rows.length;
     return [
       h('h3', {}, t`What was done in it`),
@@ -134,8 +136,8 @@ export class ForksDialog {
     );
   }
 
-  private doneRow(each: Intervention, at: number): HTMLElement {
-    const long = translated(interventionWords([each]).long);
+  private doneRow(each: Intervention, at: number, info: FaultNames): HTMLElement {
+    const long = translatedMessage(builtInFaults.flag([each], info).long);
     return h(
       'li',
       {},

@@ -17,6 +17,7 @@ import type {
   WorkerMessage,
   WorkerRequest,
 } from '../model/worker_protocol.ts';
+import { MessageError } from '../../sim/base/message.ts';
 
 // --- its pace
 
@@ -311,7 +312,7 @@ class Simulator {
     this.worker.addEventListener('message', ({ data }: MessageEvent<WorkerMessage>) => {
       if (data.type === 'progress') return;
       const next = this.waiting.shift();
-      if (data.type === 'error') next?.reject(new Error(data.text));
+      if (data.type === 'error') next?.reject(new MessageError(data.error));
       else next?.resolve(data);
     });
     this.worker.addEventListener('error', (event) => {

@@ -4,32 +4,24 @@
  * fetches it late (page/run_page.ts).
  */
 import { durationText } from '../../sim/faults/fault.ts';
-import { interventionWords } from '../../sim/faults/intervention.ts';
-import { momentText } from '../../sim/trace/moment_text.ts';
+import { momentText } from '../../sim/base/moment_text.ts';
 import { download, h } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import type { Timeline } from '../drawing/timeline.ts';
 import { leaderOf } from '../model/members.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { reasonOf, t, translated } from '../model/text.ts';
+import { reasonOf, t, translatedMessage } from '../model/text.ts';
 import type { CompareControl } from '../panels/compare.ts';
 import type { Pointed } from '../panels/stage.ts';
 import { ActMenu, type MenuPlace, laneTarget, placeAt, placeOfEvent } from './act_menu.ts';
-import {
-  type Act,
-  actsOn,
-  actsOnOwnSystem,
-  type CallStart,
-  shapeOf,
-  type Target,
-  targetName,
-} from './acts.ts';
+import { type Act, actsOn, type CallStart, shapeOf, type Target, targetName } from './acts.ts';
 import { answerList, ClientCalls } from './client_calls.ts';
 import type { ForkDialog, ForksDialog, SavedForm } from './fork_dialogs.ts';
 import { type LiveRun, speeds, speedText } from './live_run.ts';
 import type { SavedText } from './story_file.ts';
 import { hasNearest, type Workshop } from './workshop.ts';
 import '../style/live.css';
+import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 
 /** The page of one run, as far as changing the run needs it. */
 export interface ControlledRun {
@@ -106,8 +98,8 @@ export class RunControls {
   askClient(): void {
     const { session } = this.view;
     const place = placeOfEvent(session.model, session.selected);
-    const { machines, clients } = shapeOf(session.model.info.lanes);
-    if (clients.length === 0) return this.words.complain(t`This run has no clients.`);
+    const { machines, hasEtcdClients } = shapeOf(session.model.info.lanes);
+    if (!hasEtcdClients) return this.words.complain(t`This run has no etcd clients.`);
     const target = place?.target;
     const client = target?.kind === 'client' ? target.endpoint - machines.length : 1;
     this.openCall(
@@ -251,7 +243,7 @@ export class RunControls {
     this.menu.open({
       name: targetName(meant, shape),
       when,
-      acts: model.info.messageTypes === undefined ? actsOn(meant, shape) : actsOnOwnSystem(meant, shape),
+      acts: actsOn(meant, shape),
       more,
       at,
       choose: (act) => {
@@ -287,7 +279,7 @@ export class RunControls {
     const live = this.workshop.underway?.live;
     if (live === undefined) return false;
     const done = await live.act(actions);
-    const words = translated(interventionWords(actions).long);
+    const words = translatedMessage(builtInFaults.flag(actions, this.view.session.model.info).long);
     this.view.say(
       done > 0 ? t`${words}, at ${moment(live.nowNs)}` : t`Nothing happened: ${words} makes no sense now`,
     );
@@ -295,7 +287,7 @@ export class RunControls {
   }
 
   private askFork(actions: Act['actions'], target: string, atNs: number): void {
-    const words = translated(interventionWords(actions).long);
+    const words = translatedMessage(builtInFaults.flag(actions, this.view.session.model.info).long);
     void Promise.all([import('./fork_dialogs.ts'), this.workshop.whyNot()]).then(
       ([{ ForkDialog: Made }, why]) => {
         if (why !== null) return this.words.complain(why);
@@ -332,7 +324,9 @@ export class RunControls {
 
   private doneWords(at: number): string {
     const done = this.view.session.model.info.interventions[at];
-    return done === undefined ? '' : t`${translated(interventionWords([done]).long)} at ${moment(done.atNs)}`;
+    return done === undefined
+      ? ''
+      : t`${translatedMessage(builtInFaults.flag([done], this.view.session.model.info).long)} at ${moment(done.atNs)}`;
   }
 
   private async save(what: SavedForm): Promise<void> {
@@ -477,7 +471,7 @@ function toggle(live: LiveRun): void {
 function stateWords({ mistake, over, model }: LiveRun): string {
   if (mistake !== '') return mistake;
   const [broken] = model.info.verdict.violations;
-  if (broken !== undefined) return t`${translated(broken.check)} broke: ${translated(broken.sentence)}`;
+  if (broken !== undefined) return t`${broken.id} broke: ${translatedMessage(broken)}`;
   return over ? t`the time is up: finish it to have it judged` : '';
 }
 
@@ -488,9 +482,9 @@ function button(text: string, label: string, act: () => void): HTMLButtonElement
 /** What somebody who does not see the lanes should hear of a live run that has gone on; '' for nothing. */
 export function liveNews(before: RunModel, after: RunModel): string {
   const [broken] = after.info.verdict.violations.slice(before.info.verdict.violations.length);
-  if (broken !== undefined) return t`${translated(broken.check)} broke: ${translated(broken.sentence)}`;
+  if (broken !== undefined) return t`${broken.id} broke: ${translatedMessage(broken)}`;
   const [old, now] = [leaderOf(before), leaderOf(after)];
   if (now === null) return old === null ? '' : t`Nobody leads`;
   if (now.member === old?.member && now.term === old.term) return '';
-  return t`n${now.member} leads in term ${now.term}`;
+  return t`${after.info.lanes[now.member]?.name} leads in term ${now.term}`;
 }

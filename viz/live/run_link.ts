@@ -2,9 +2,12 @@
  * A link that holds all that a run is a function of, so that whoever opens it gets the same run: scenario, seed, sizes, and the list of what was
  * done, packed.
  */
+import * as z from 'zod';
+import { arrayOf } from '../../sim/base/input.ts';
 import type { Intervention } from '../../sim/faults/intervention.ts';
 import { parsedJson } from '../../sim/trace/outside.ts';
 import type { ClientLoad, RunInfo } from '../../sim/trace/run_info.ts';
+import { loadSchema } from '../../sim/trace/run_info_schema.ts';
 import { inflated } from '../model/load_protocol.ts';
 import { knobWords, linkWords, liveOptions } from '../model/run_source.ts';
 import { t } from '../model/text.ts';
@@ -139,9 +142,9 @@ export async function unpack(packed: string): Promise<PackedList> {
       t`iv: expected a list of interventions, found text that is cut short or damaged`,
     );
   }
-  if (!isPacked(value))
+  if (!packedSchema.safeParse(value).success)
     throw new PackedListError(t`iv: expected a list of interventions, found something else`);
-  const [forms, rows, load] = value;
+  const [forms, rows, load] = value as Packed;
   let atNs = 0;
   const interventions = rows.map(([place, sinceNs, ...values]) => {
     const [kind, ...names] = forms[place] ?? [];
@@ -159,17 +162,11 @@ type Packed = readonly [
   load?: readonly ClientLoad[],
 ];
 
-function isPacked(value: unknown): value is Packed {
-  if (!Array.isArray(value)) return false;
-  const [forms, rows, load] = value as readonly unknown[];
-  const isTexts = (form: unknown): boolean =>
-    Array.isArray(form) && form.every((name) => typeof name === 'string');
-  const isRow = (row: unknown): boolean =>
-    Array.isArray(row) && Number.isSafeInteger(row[0]) && Number.isSafeInteger(row[1]);
-  if (!Array.isArray(forms) || !forms.every(isTexts)) return false;
-  if (!Array.isArray(rows) || !rows.every(isRow)) return false;
-  return load === undefined || Array.isArray(load);
-}
+const packedSchema = z.tuple([
+  arrayOf(arrayOf(z.string())),
+  arrayOf(z.tuple([z.int(), z.int()], z.unknown())),
+  loadSchema.optional(),
+]);
 
 function base64url(bytes: Uint8Array): string {
   let binary = '';

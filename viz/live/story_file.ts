@@ -1,8 +1,9 @@
 /** What was done to a run as a file of its own: a scenario for the command line, or a test. Fetched when somebody saves one. */
-import { faultOf, type Intervention } from '../../sim/faults/intervention.ts';
+import { type Intervention } from '../../sim/faults/intervention.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { t } from '../model/text.ts';
 import type { CatalogueEntry } from '../model/worker_protocol.ts';
+import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 
 /** A file to save, or why there can be none. */
 export type SavedText =
@@ -14,17 +15,15 @@ export type SavedText =
  * scenarios draw differently, so that its seeds are other histories; the trace is what replays this one.
  */
 export function scenarioFile(info: RunInfo, entry: CatalogueEntry, branch: string): SavedText {
-  const why = whyNoStory(info);
+  const why = whyNoStory(info, entry);
   if (why !== null) return { kind: 'none', why };
   const name = fileName(info, branch);
   const lines = [
-    `import { type Scenario, mixedRegisters, registers } from 'detcd/scenario';`,
+    ...importLines(info),
     '',
     `// What was done to ${info.scenario}, seed ${info.seed}, as a scenario of its own: ${runLine(info, `${name}.ts`)}`,
     `// Its seeds draw other delays than those of ${info.scenario}: only the trace replays that very run.`,
-    `const scenario: Scenario = ${scenarioText(info, entry, name, saidGoals(info))};`,
-    '',
-    'export default scenario;',
+    `export default ${scenarioText(info, entry, name, saidGoals(info))};`,
     '',
   ];
   return { kind: 'file', name: `${name}.ts`, text: lines.join('\n') };
@@ -32,7 +31,7 @@ export function scenarioFile(info: RunInfo, entry: CatalogueEntry, branch: strin
 
 /** The very run as a test of vitest's: under its scenario's own name the world draws what it drew. */
 export function testFile(info: RunInfo, entry: CatalogueEntry, branch: string): SavedText {
-  const why = whyNoStory(info);
+  const why = whyNoStory(info, entry);
   if (why !== null) return { kind: 'none', why };
   const { bugs } = info.options;
   const options = {
@@ -42,20 +41,25 @@ export function testFile(info: RunInfo, entry: CatalogueEntry, branch: string): 
     ...(bugs.length === 0 ? {} : { bugs }),
   };
   const lines = [
-    `import { type Scenario, mixedRegisters, registers } from 'detcd/scenario';`,
+    ...importLines(info),
     `import { simTest } from 'detcd/vitest';`,
     '',
     `// The run with digest ${info.digest}, under build ${info.build}.`,
-    `const scenario: Scenario = ${scenarioText(info, entry, info.scenario, reachedGoals(info))};`,
+    `const recorded = ${scenarioText(info, entry, info.scenario, reachedGoals(info))};`,
     '',
-    `simTest(${literal(`${info.scenario}, seed ${info.seed}: ${branch}`)}, ${literal(options)}, scenario);`,
+    `simTest(${literal(`${info.scenario}, seed ${info.seed}: ${branch}`)}, ${literal(options)}, recorded);`,
     '',
   ];
   return { kind: 'file', name: `${fileName(info, branch)}.test.ts`, text: lines.join('\n') };
 }
 
-function whyNoStory(info: RunInfo): string | null {
-  if (registerLoads[info.scenario] === undefined && !isIdle(info))
+function importLines(info: RunInfo): string[] {
+  const workload = isIdle(info) ? [] : [`import { mixedRegisters, registers } from 'detcd/scenario';`];
+  return [`import { etcd, scenario } from 'detcd';`, ...workload];
+}
+
+function whyNoStory(info: RunInfo, { etcdOptions }: CatalogueEntry): string | null {
+  if (etcdOptions === null || (registerLoads[info.scenario] === undefined && !isIdle(info)))
     return t`the clients of ${info.scenario} do what a file of its own can't say; save the trace`;
   if (info.options.load !== undefined)
     return t`only a part of its clients' load is left, which a file of its own can't say; save the trace`;
@@ -72,7 +76,7 @@ function isIdle({ scenario }: RunInfo): boolean {
 
 function scenarioText(
   info: RunInfo,
-  { settings }: CatalogueEntry,
+  { settings, etcdOptions }: CatalogueEntry,
   name: string,
   goals: readonly string[],
 ): string {
@@ -80,24 +84,19 @@ function scenarioText(
   const load = registerLoads[info.scenario] ?? {};
   const workload =
     Object.keys(load).length === 0 ? 'mixedRegisters' : literal(load).replace('{ ', '{ ...mixedRegisters, ');
-  const fields = {
-    name,
-    sentence: info.sentence,
-    members,
-    clients,
-    durationMs,
-    ...settings,
-    ...(knobs === undefined ? {} : { knobs }),
-  };
+  const fields = { name, description: info.sentence, clients, durationMs, ...settings };
+  // The nemesis lists the faults that were triggered, and `knobs` has the values that were drawn.
+  const options = { ...etcdOptions, members, membersMin: undefined, triggeredFaults: undefined, knobs };
   return [
-    '{',
+    'scenario({',
     ...Object.entries(fields).map(([field, value]) => `  ${field}: ${literal(value)},`),
+    `  machines: { etcd: etcd(${literal(options)}) },`,
     isIdle(info) ? '  *workload() {},' : `  workload: registers(${workload}),`,
-    '  *nemesis(story) {',
+    '  *nemesis(nemesis) {',
     ...nemesisLines(info).map((line) => `    ${line}`),
     '  },',
     `  sometimes: [${goals.join(', ')}],`,
-    '}',
+    '})',
   ].join('\n');
 }
 
@@ -123,7 +122,7 @@ function nemesisLines({ interventions }: RunInfo): string[] {
     const sleepNs = done.atNs - nowNs;
     nowNs = done.atNs;
     const line = storyLine(done) ?? '';
-    return sleepNs > 0 ? [`yield* story.sleep(${sleepNs / 1_000_000});`, line] : [line];
+    return sleepNs > 0 ? [`yield* nemesis.sleep(${sleepNs / 1_000_000});`, line] : [line];
   });
 }
 
@@ -182,8 +181,8 @@ export const registerLoads: Readonly<Record<string, Readonly<Record<string, numb
 /** An intervention in the words that a scenario's nemesis is written in; null for what they have no word for. */
 export function storyLine(intervention: Intervention): string | null {
   const { atNs: _, ...action } = intervention;
-  const done = faultOf(action).line(action, literal);
-  return done === null ? null : `story.${done};`;
+  const done = builtInFaults.find(action)?.line?.(action, literal) ?? null;
+  return done === null ? null : `nemesis.${done};`;
 }
 
 /** Plain data as TypeScript, in single quotes; what is undefined is left out. */

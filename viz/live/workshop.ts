@@ -17,6 +17,7 @@ import type { CatalogueEntry, ForkPoint, ForkRest, WorkerMessage } from '../mode
 import type { LiveRun } from './live_run.ts';
 import { liveDurationMs, type LiveStart } from './live_start.ts';
 import { linkMismatch, runWords, specOf, whyNotRunnable } from './run_link.ts';
+import { MessageError } from '../../sim/base/message.ts';
 
 /** A run of which there is a file. */
 export interface LoadedRun {
@@ -107,7 +108,7 @@ export class Workshop {
     const { left } = this;
     const live = await openLive(spec, null, toNs);
     // Another system than etcd may never have a leader.
-    if (toLeader && live.model.info.messageTypes === undefined)
+    if (toLeader && live.model.members.length > 0)
       await live.until((model) => leaderOf(model) !== null, electionNsMax);
     // Meanwhile the person may have gone elsewhere.
     if (left !== this.left) live.close();
@@ -215,7 +216,7 @@ export class Workshop {
       if (message.type === 'progress') progress(message.virtualMs, message.durationMs);
     };
     const answer = await ask({ type: 'nearest', spec, brokenNs }, hear, stop);
-    if (answer.type === 'error') throw new Error(answer.text);
+    if (answer.type === 'error') throw new MessageError(answer.error);
     if (answer.type !== 'nearest') throw new Error(`the worker answered nearest with ${answer.type}`);
     const atNs = spec.interventions[answer.without]?.atNs ?? 0;
     const added = branches.add(nameOf(answer.without), atNs, await loaded(answer.bytes), shown.id);

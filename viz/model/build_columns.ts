@@ -3,7 +3,7 @@ import type { TraceColumns } from '../../sim/trace/codec.ts';
 import { argument } from '../../sim/trace/kinds.ts';
 import { type RunInfo, TraceFormatError } from '../../sim/trace/run_info.ts';
 import { diskWork } from './disk.ts';
-import { cutSpans, flagEvents } from './faults.ts';
+import { cutSpans, flagEvents, withRecovery } from './faults.ts';
 import { memberLives, progressByLane } from './members.ts';
 import { messageTable, trafficByLane } from './messages.ts';
 import { clientNotes } from './notes.ts';
@@ -11,13 +11,18 @@ import { operationColumns } from './operations.ts';
 import { rareEvents } from './rare.ts';
 import type { RunColumns } from './run_model.ts';
 import { byKindOf, ColumnTrace, eventsOf, highestOf } from './trace.ts';
+import { msg } from '../../sim/base/message.ts';
 
 /** The trace, once it is seen that all of it is on lanes that the run has: there is memory taken for each lane up to the highest. */
 function placed({ lanes }: RunInfo, columns: TraceColumns): ColumnTrace {
   const trace = new ColumnTrace(columns);
   const refuse = (event: number, lane: number): never => {
     throw new TraceFormatError(
-      `expected event ${event} to be on one of ${lanes.length} lanes, found ${lane}`,
+      msg('trace/unknown-lane', 'expected event {event} to be on one of {lanes} lanes, found {lane}', {
+        event,
+        lanes: lanes.length,
+        lane,
+      }),
     );
   };
   const highest = highestOf(columns.lanes);
@@ -51,9 +56,6 @@ export function* buildColumns(info: RunInfo, columns: TraceColumns): Generator<v
   yield;
   const operations = operationColumns(trace, info, durationNs);
   yield;
-  const members = info.lanes.filter(
-    ({ kind }) => kind === 'member' || (kind === 'client' && info.options.programs === true),
-  ).length;
   return {
     info,
     trace: columns,
@@ -66,7 +68,7 @@ export function* buildColumns(info: RunInfo, columns: TraceColumns): Generator<v
     syncs: diskWork(trace, durationNs),
     flagged,
     notes: clientNotes(trace, info.lanes),
-    cuts: cutSpans(info.interventions, members, durationNs),
+    cuts: cutSpans(withRecovery(info.interventions, trace), info.lanes, durationNs),
     rare,
     byKind: byKindOf(trace),
   };

@@ -356,7 +356,7 @@ function orderOfRun(model: RunModel): CausalOrder {
   if (known !== undefined && known.lifeOfEvent.length === model.trace.length) return known;
   const order = causalOrder(
     model.trace,
-    model.members.map(({ id }) => id),
+    model.machines.map(({ id }) => id),
   );
   orders.set(model, order);
   return order;

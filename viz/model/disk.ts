@@ -7,7 +7,7 @@
  *                                            |<--- waits for the next sync
  */
 import { argument, Kind } from '../../sim/trace/kinds.ts';
-import type { Lane } from '../../sim/trace/run_info.ts';
+import type { Lane } from '../../sim/base/lane.ts';
 import { type LaneProgress, type MemberLife, memberStateAt } from './members.ts';
 import type { RareEvents } from './rare.ts';
 import { byLane, eventsOf, lowerBound, type TraceView } from './trace.ts';
@@ -189,7 +189,7 @@ interface OpenFile {
 /** As much of a run as the replay of a disk needs. */
 interface RunOfDisks {
   readonly trace: TraceView;
-  readonly members: readonly Lane[];
+  readonly machines: readonly Lane[];
   readonly rare: ReadonlyMap<number, RareEvents>;
 }
 
@@ -218,7 +218,7 @@ function staysOf(model: RunOfDisks, lane: number, event: number): Stay[] {
     if (fault > to || !model.trace.text(fault, 0).includes('diskSwap')) continue;
     const flag = model.trace.text(fault, 0);
     const { members } = JSON.parse(flag) as { members: readonly [number, number] };
-    const lanes = members.map((member) => model.members[member - 1]?.id ?? -1);
+    const lanes = members.map((member) => model.machines[member - 1]?.id ?? -1);
     const mine = lanes.indexOf(at);
     if (mine < 0) continue;
     stays.push({ lane: at, from: fault + 1, to });

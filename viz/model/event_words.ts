@@ -16,7 +16,7 @@ import { messageSentence, typeOf } from './messages.ts';
 import { clientNote, noteWords } from './notes.ts';
 import { fieldsOf, type Operation } from './operations.ts';
 import type { RunModel } from './run_model.ts';
-import { plainName, t, translated } from './text.ts';
+import { plainName, t, translated, translatedMessage } from './text.ts';
 
 export function laneName(model: RunModel, lane: number): string {
   return model.info.lanes.find((candidate) => candidate.id === lane)?.name ?? t`lane ${lane}`;
@@ -61,13 +61,13 @@ function raftSentence(model: RunModel, event: number, lane: string): string | nu
   switch (trace.kinds[event]) {
     case Kind.role: {
       const role = translated(plainName(roleNames[arg(0)] ?? t`role ${arg(0)}`));
-      const leader = arg(2) > 0 && roleNames[arg(0)] !== 'leader' ? t` of n${arg(2)}` : '';
+      const leader = arg(2) > 0 && roleNames[arg(0)] !== 'leader' ? t` of ${laneName(model, arg(2))}` : '';
       return t`${lane} is ${role}${leader} in term ${arg(1)}`;
     }
     case Kind.vote:
       return arg(1) === 0
         ? t`${lane} has no vote in term ${arg(0)} yet`
-        : t`${lane} votes for n${arg(1)} in term ${arg(0)}`;
+        : t`${lane} votes for ${laneName(model, arg(1))} in term ${arg(0)}`;
     case Kind.append: {
       const last = arg(0) + arg(1) - 1;
       const range = arg(1) === 1 ? t`entry ${arg(0)}` : t`entries ${arg(0)} to ${last}`;
@@ -146,7 +146,7 @@ function otherSentence(model: RunModel, event: number, lane: string): string {
       };
       if (flag === undefined) return lane;
       const asked = flag.kind === 'note' && trace.kinds[event] === Kind.intervene;
-      return `${asked ? t`asked` : head[flag.kind]}: ${translated(flag.words)}`;
+      return `${asked ? t`asked` : head[flag.kind]}: ${flag.description === undefined ? translated(flag.words) : translatedMessage(flag.description)}`;
     }
     case Kind.peerCall:
       return t`${lane} asks ${laneName(model, trace.arg(event, 0))}: ${trace.text(event, 1)}`;
@@ -166,7 +166,7 @@ function otherSentence(model: RunModel, event: number, lane: string): string {
 export function operationSentence(model: RunModel, id: number): string {
   const operation = model.operations.byId(id);
   if (operation === undefined) return t`operation ${id}`;
-  const illegal = operation.illegal === '' ? '' : t`. Illegal: ${translated(operation.illegal)}`;
+  const illegal = operation.illegal === null ? '' : t`. Illegal: ${translatedMessage(operation.illegal)}`;
   return `${callSentence(model, operation)}${illegal}`;
 }
 
@@ -200,20 +200,22 @@ export function spanSentence(model: RunModel, lane: number, atNs: number, name: 
   const span = life && spanAt(life.roles, atNs);
   if (span === undefined) return t`${name} has not started`;
   const role = translated(plainName(roleNames[span.role] ?? ''));
-  const leader = span.leader > 0 && roleNames[span.role] !== 'leader' ? t` of n${span.leader}` : '';
+  const leader =
+    span.leader > 0 && roleNames[span.role] !== 'leader' ? t` of ${laneName(model, span.leader)}` : '';
   const cut = cutWords(model, lane, atNs);
+  if (model.info.lanes[lane]?.kind === 'machine')
+    return t`${name} is ${t`running`} for ${durationText(span.endNs - span.startNs)}` + cut;
   return t`${name} is ${role}${leader} in term ${span.term} for ${durationText(span.endNs - span.startNs)}${cut}`;
 }
 
 function cutWords(model: RunModel, lane: number, atNs: number): string {
-  const number = model.members.findIndex((member) => member.id === lane) + 1;
   const cut = model.cuts.find((candidate) => candidate.startNs <= atNs && candidate.endNs > atNs);
-  return cut?.cutOff.includes(number) === true ? t`; cut: ${translated(cut.words)}` : '';
+  return cut?.cutOff.includes(lane) === true ? t`; cut: ${translated(cut.words)}` : '';
 }
 
 const lanes = new Set(['from', 'to']);
 /** Of an intervention: a number or a list of them. */
-const endpoints = new Set(['from', 'to', 'member', 'members']);
+const endpoints = new Set(['from', 'to', 'member', 'members', 'machine', 'machines']);
 const members = new Set(['leader', 'votedFor']);
 
 /** Every argument of an event by its name in the trace format, its value in words where the number means a name. */
@@ -245,7 +247,7 @@ function valueText(model: RunModel, name: string, value: number, text: () => str
   if (textArguments.has(name)) return text() === '' ? t`none` : text();
   if (name === 'type') return typeOf(value, model.messages.ownTypes).name;
   if (lanes.has(name)) return laneName(model, value);
-  if (members.has(name)) return value === 0 ? t`none` : `n${value}`;
+  if (members.has(name)) return value === 0 ? t`none` : laneName(model, value);
   if (name === 'reject') return value === 1 ? t`yes` : t`no`;
   return argumentNames[name]?.[value] ?? value.toLocaleString('en-US');
 }

@@ -6,12 +6,23 @@ import type { Intervention } from '../../sim/faults/intervention.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import { clientNote } from './notes.ts';
 import { eventsOf, type TraceView } from './trace.ts';
+import { isMachine } from './lanes.ts';
+import type { Lane } from '../../sim/base/lane.ts';
+import type { NameOf } from '../../sim/faults/fault.ts';
 
 /** Events that have a flag: what was done, reached, said or broken. A client's note has its place on the client's own lane. */
 export function flagEvents(trace: TraceView): Int32Array {
   return eventsOf(trace, 'intervene', 'violation', 'sometimes', 'note').filter(
     (event) => trace.kinds[event] !== Kind.note || clientNote(trace.text(event, 0)) === null,
   );
+}
+
+/** Appends the recovery phase's `heal`, which is in the trace but not in the fault schedule. */
+export function withRecovery(schedule: readonly Intervention[], trace: TraceView): readonly Intervention[] {
+  const heal = JSON.stringify({ kind: 'heal' });
+  const event = eventsOf(trace, 'intervene').findLast((each) => trace.text(each, 0) === heal);
+  const atNs = trace.timesNs[event ?? -1] ?? 0;
+  return atNs > (schedule.at(-1)?.atNs ?? 0) ? [...schedule, { atNs, kind: 'heal' }] : schedule;
 }
 
 /** A stretch of time in which the same links were cut or held. */
@@ -29,12 +40,14 @@ export interface CutSpan {
 
 type LinkState = 'cut' | 'hold';
 
-/** Replays the interventions on the links between members 1..members. */
+/** Replays the interventions on the links between machines. */
 export function cutSpans(
   interventions: readonly Intervention[],
-  members: number,
+  lanes: readonly Lane[],
   endOfRunNs: number,
 ): readonly CutSpan[] {
+  const members = lanes.filter(isMachine).length;
+  const nameOf = (machine: number): string => lanes[machine]?.name ?? '';
   const links = new Map<number, LinkState>();
   const spans: CutSpan[] = [];
   let sinceNs = 0;
@@ -48,7 +61,7 @@ export function cutSpans(
     // Both directions of a partition come as two interventions of one moment.
     const next = interventions[i + 1];
     if (next !== undefined && next.atNs === intervention.atNs && isLinkKind(next.kind)) return;
-    const described = describe(links, members);
+    const described = describe(links, members, nameOf);
     const signature = described === null ? '' : described.words;
     if (signature === before) return;
     close(intervention.atNs);
@@ -88,13 +101,14 @@ function changeLinks(links: Map<number, LinkState>, change: Intervention, member
 function describe(
   links: ReadonlyMap<number, LinkState>,
   members: number,
+  nameOf: NameOf,
 ): Omit<CutSpan, 'startNs' | 'endNs'> | null {
   if (links.size === 0) return null;
   const groups = groupsOf(links, members);
   const held = [...links.values()].every((state) => state === 'hold');
   const largest = groups[0] ?? [];
   if (groups.length > 1 && acrossOnly(links, groups)) {
-    const words = groups.map((group) => group.map((member) => `n${member}`).join(' ')).join('  |  ');
+    const words = groups.map((group) => group.map(nameOf).join(' ')).join('  |  ');
     return {
       words: held ? `held: ${words}` : words,
       cutOff: groups.slice(1).flat(),
@@ -103,7 +117,7 @@ function describe(
     };
   }
   return {
-    words: oneWayWords(links, held),
+    words: oneWayWords(links, held, nameOf),
     cutOff: groups.length > 1 ? groups.slice(1).flat() : senders(links),
     groups: [largest],
     held,
@@ -151,13 +165,13 @@ function senders(links: ReadonlyMap<number, LinkState>): number[] {
   return [...found].toSorted((a, b) => a - b);
 }
 
-function oneWayWords(links: ReadonlyMap<number, LinkState>, held: boolean): string {
+function oneWayWords(links: ReadonlyMap<number, LinkState>, held: boolean, nameOf: NameOf): string {
   const targets = new Map<number, number[]>();
   for (const link of [...links.keys()].toSorted((a, b) => a - b)) {
     const from = Math.floor(link / linkStride);
     targets.set(from, [...(targets.get(from) ?? []), link % linkStride]);
   }
-  const parts = [...targets].map(([from, to]) => `n${from} \u219b ${to.map((t) => `n${t}`).join(' ')}`);
+  const parts = [...targets].map(([from, to]) => `${nameOf(from)} \u219b ${to.map(nameOf).join(' ')}`);
   const shown = parts.length > 3 ? [...parts.slice(0, 3), `${parts.length - 3} more`] : parts;
   return `${held ? 'held: ' : ''}${shown.join(', ')}`;
 }

@@ -1,6 +1,7 @@
 /** What the page and the workers that read trace files say to each other, and what each file goes through wherever it is read. */
 import { unpackedBytesMax } from '../../sim/trace/outside.ts';
 import type { RunColumns } from './run_model.ts';
+import { msg, MessageError, type StructuredMessage } from '../../sim/base/message.ts';
 
 export type Progress = (words: string) => void;
 
@@ -16,7 +17,7 @@ export type LoadMessage =
   | { readonly type: 'progress'; readonly words: string }
   | { readonly type: 'columns'; readonly columns: RunColumns }
   /** A sentence for people. */
-  | { readonly type: 'error'; readonly text: string };
+  | { readonly type: 'error'; readonly error: StructuredMessage };
 
 /** Every buffer that a plain value holds, once: what a message may hand over instead of copying. */
 export function buffersOf(value: unknown): ArrayBuffer[] {
@@ -41,11 +42,13 @@ export async function unpack(bytes: Uint8Array): Promise<Uint8Array> {
   if (bytes[0] !== 0x1f || bytes[1] !== 0x8b) return bytes;
   return inflated(bytes, 'gzip').catch((error: unknown) => {
     if (error instanceof UnpackedError) throw error;
-    throw new Error('expected a gzip stream, found one that is cut short or damaged');
+    throw new MessageError(
+      msg('viewer/damaged-gzip', 'expected a gzip stream, found one that is cut short or damaged'),
+    );
   });
 }
 
-class UnpackedError extends Error {}
+class UnpackedError extends MessageError {}
 
 const sliceBytes = 1 << 16;
 
@@ -64,7 +67,13 @@ export async function inflated(packed: Uint8Array, format: CompressionFormat): P
   for (let read = await reader.read(); !read.done; read = await reader.read()) {
     length += read.value.length;
     if (length > bytesMax)
-      throw new UnpackedError(`expected at most ${bytesMax} bytes behind the packing, found more`);
+      throw new UnpackedError(
+        msg(
+          'viewer/decompressed-too-large',
+          'expected at most {bytesMax} bytes behind the packing, found more',
+          { bytesMax },
+        ),
+      );
     pieces.push(read.value);
   }
   const whole = new Uint8Array(length);

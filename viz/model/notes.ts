@@ -3,7 +3,7 @@
  * with the client's operations: drawing/operations.ts.
  */
 import { Kind } from '../../sim/trace/kinds.ts';
-import type { Lane } from '../../sim/trace/run_info.ts';
+import type { Lane } from '../../sim/base/lane.ts';
 import { plainName, t } from './text.ts';
 import { eventsOf, type TimeIndex, TimeIndexBuilder, type TraceView } from './trace.ts';
 
@@ -41,10 +41,11 @@ export function clientNotes(trace: TraceView, lanes: readonly Lane[]): ReadonlyM
   return new Map([...builders].map(([lane, builder]) => [lane, builder.finish()]));
 }
 
-/** The lane of the client whose note or console line an event is; -1 for every other event. */
+/** The lane that shows this note or log line; -1 for every other event. */
 export function noteLane(trace: TraceView, lanes: readonly Lane[], event: number): number {
   const lane = trace.lanes[event] as number;
-  if (trace.kinds[event] === Kind.log && lanes[lane]?.kind === 'client') return lane;
+  if (trace.kinds[event] === Kind.log && (lanes[lane]?.kind === 'machine' || lanes[lane]?.kind === 'client'))
+    return lane;
   if (trace.kinds[event] !== Kind.note) return -1;
   const [, client] = shape.exec(trace.text(event, 0)) ?? [];
   return lanes.find(({ kind, name }) => kind === 'client' && name === client)?.id ?? -1;

@@ -9,10 +9,10 @@
  *     get x             4 |---| 6                earliest 4, latest 6: drawn at 5
  */
 import { argument, operationKindNames, statusNames } from '../../sim/trace/kinds.ts';
-import { inSeconds } from '../../sim/trace/moment_text.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { later } from './text.ts';
 import { eventsOf, lowerBound, type TraceView } from './trace.ts';
+import type { Violation } from '../../sim/trace/violation.ts';
 
 export const Status = { ok: 0, fail: 1, unknown: 2 } as const;
 
@@ -34,8 +34,8 @@ export interface Operation {
   /** When it returned or its client gave up; the end of the run when neither. */
   readonly endNs: number;
   readonly status: number;
-  /** The sentence of the violation that says it can't be placed, '' for none. */
-  readonly illegal: string;
+  /** The violation that says it can't be placed, if any. */
+  readonly illegal: Violation | null;
   /** Where the checker's order places it, -1 where it has no place. */
   readonly placeNs: number;
   /** Its number in that order per key, from 1; 0 for none. */
@@ -126,7 +126,7 @@ export class OperationTable {
   readonly columns: OperationColumns;
   private readonly trace: TraceView;
   private readonly made = new Map<number, Operation>();
-  private readonly illegal = new Map<number, string>();
+  private readonly illegal = new Map<number, Violation>();
   /** Asked of every operation in every picture. */
   private readonly illegalRows: Uint8Array;
 
@@ -136,8 +136,7 @@ export class OperationTable {
     this.length = columns.ids.length;
     for (const violation of info.verdict.violations) {
       const [first] = violation.operations;
-      if (first !== undefined && !this.illegal.has(first))
-        this.illegal.set(first, inSeconds(violation.sentence));
+      if (first !== undefined && !this.illegal.has(first)) this.illegal.set(first, violation);
     }
     this.illegalRows = new Uint8Array(this.length);
     for (const id of this.illegal.keys())
@@ -193,7 +192,7 @@ export class OperationTable {
       startNs: columns.startNs[row] as number,
       endNs: columns.endNs[row] as number,
       status,
-      illegal: this.illegal.get(id) ?? '',
+      illegal: this.illegal.get(id) ?? null,
       placeNs: columns.places.atNs[row] as number,
       order: columns.places.order[row] as number,
       orderOf: columns.places.of[row] as number,

@@ -2,7 +2,8 @@
 import { type LoadMessage, type LoadRequest, type Progress, turn } from './load_protocol.ts';
 import { LoadWorker } from './load_worker_class.ts';
 import { modelOfColumns, type RunColumns, type RunModel } from './run_model.ts';
-import { translated } from './text.ts';
+import { translated, translatedMessage } from './text.ts';
+import { MessageError } from '../../sim/base/message.ts';
 
 /** A worker that nobody has asked for anything yet. */
 let idle: Worker | null = null;
@@ -59,8 +60,8 @@ function inWorker(
       else if (data.type === 'columns') {
         isRead = true;
         resolve(data.columns);
-      } else if (isRead) refuse?.(data.text);
-      else reject(new Error(data.text));
+      } else if (isRead) refuse?.(translatedMessage(data.error));
+      else reject(new MessageError(data.error));
     });
     worker.addEventListener('error', () => resolve(null));
     // Copied, not handed over: the page needs the bytes if the worker fails.

@@ -1,15 +1,17 @@
 /** A run as the page has it: its file, and everything that is derived from that, in one value. */
 import type { TraceColumns } from '../../sim/trace/codec.ts';
-import type { Lane, RunInfo } from '../../sim/trace/run_info.ts';
+import type { RunInfo } from '../../sim/trace/run_info.ts';
+import type { Lane } from '../../sim/base/lane.ts';
 import type { LaneSyncs } from './disk.ts';
-import { checkRecorded } from '../../sim/faults/check.ts';
 import type { CutSpan } from './faults.ts';
-import { type Flag, flagsOf, withClientNames, withLaneNames } from './flags.ts';
+import { type Flag, flagsOf, withViolations } from './flags.ts';
 import type { LaneProgress, MemberLife } from './members.ts';
 import type { LaneTraffic, MessageTable } from './messages.ts';
 import { type OperationColumns, OperationTable } from './operations.ts';
 import type { RareEvents } from './rare.ts';
 import { ColumnTrace, type Groups, Effects, type TimeIndex } from './trace.ts';
+import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
+import { isEtcdMember, isMachine } from './lanes.ts';
 
 /**
  * Everything the page draws, derived from one run file: plain data. What grows with the run lies in typed arrays, so that a
@@ -27,7 +29,7 @@ export interface RunColumns {
   readonly operations: OperationColumns;
   /** Events that have a flag on the world's lane. */
   readonly flagged: Int32Array;
-  /** What clients noted, by their lanes. */
+  /** The notes of clients and the logs of machines without roles, by lane. */
   readonly notes: ReadonlyMap<number, TimeIndex>;
   readonly cuts: readonly CutSpan[];
   readonly rare: ReadonlyMap<number, RareEvents>;
@@ -38,6 +40,9 @@ export interface RunColumns {
 export interface RunModel extends Omit<RunColumns, 'trace' | 'operations' | 'flagged' | 'byKind'> {
   readonly flags: readonly Flag[];
   readonly trace: ColumnTrace;
+  /** The machines of all services. */
+  readonly machines: readonly Lane[];
+  /** The machines that run etcd. */
   readonly members: readonly Lane[];
   readonly clients: readonly Lane[];
   readonly operations: OperationTable;
@@ -46,16 +51,16 @@ export interface RunModel extends Omit<RunColumns, 'trace' | 'operations' | 'fla
 
 export function modelOfColumns(columns: RunColumns): RunModel {
   const { info, flagged, messages, byKind, ...derived } = columns;
-  checkRecorded(info);
+  builtInFaults.checkRecorded(info);
   const trace = new ColumnTrace(columns.trace, byKind);
   return {
     ...derived,
     messages: { ...messages, ownTypes: info.messageTypes ?? [] },
     info,
     trace,
-    cuts: columns.cuts.map((cut) => ({ ...cut, words: withLaneNames(cut.words, info.lanes) })),
-    flags: withClientNames(flagsOf(trace, flagged), info.lanes),
-    members: info.lanes.filter((lane) => lane.kind === 'member'),
+    flags: withViolations(flagsOf(trace, info, flagged), info.verdict),
+    machines: info.lanes.filter(isMachine),
+    members: info.lanes.filter(isEtcdMember),
     clients: info.lanes.filter((lane) => lane.kind === 'client'),
     operations: new OperationTable(columns.operations, trace, info),
     effects: new Effects(trace),

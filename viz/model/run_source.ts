@@ -6,6 +6,7 @@ import type { Knobs } from '../../sim/trace/run_info.ts';
 import type { Progress } from './load_protocol.ts';
 import { t } from './text.ts';
 import type { Catalogue, LiveOptions, RunSpec, WorkerMessage, WorkerRequest } from './worker_protocol.ts';
+import { MessageError } from '../../sim/base/message.ts';
 
 /** Where the page is asked to take its run from. */
 type Source =
@@ -138,7 +139,7 @@ export async function runLive(request: RunSpec, progress: Progress): Promise<Uin
     }
   });
   if (answer.type === 'result') return answer.bytes;
-  throw new Error(answer.type === 'error' ? answer.text : t`the worker gave no result`);
+  throw answer.type === 'error' ? new MessageError(answer.error) : new Error(t`the worker gave no result`);
 }
 
 /** The scenarios that can be run live; none where there is no worker, or after `stop`. */

@@ -6,9 +6,11 @@
  *     t`${count} events`           zh.json   "{0} events": "{0, number} 个事件"
  *                                  en.json   "{0} events": "{0, plural, one {# event} other {# events}}"      only where English needs it
  *     later('next event')          in a table that is made before the language is known; whoever shows it calls `translated`
- *     translated(sentence)         also for what the simulator has said, which is English in every trace (translator.ts)
+ *     translatedMessage(message)   for a message of the simulator, which is translated by its id (viz/languages/zh)
  */
-import { momentText } from '../../sim/trace/moment_text.ts';
+import { momentText } from '../../sim/base/moment_text.ts';
+import { messageOfError, renderField, type StructuredMessage } from '../../sim/base/message.ts';
+import type { Property } from '../../sim/trace/violation.ts';
 
 /** A text, or what makes one of the values that are put into it. */
 export type Message = string | ((values: object) => string);
@@ -16,8 +18,8 @@ export type Message = string | ((values: object) => string);
 export interface Language {
   /** Keyed by the English text. A text without an entry is shown in English. */
   readonly messages: Readonly<Record<string, Message>>;
-  /** For a sentence of the simulator; undefined for one that it does not know. */
-  readonly fromEnglish?: (text: string) => string | undefined;
+  /** The simulator's messages and guarantees, keyed by message id or property id. */
+  readonly byId?: Readonly<Record<string, Message>>;
 }
 
 let spoken: Language = { messages: {} };
@@ -41,8 +43,28 @@ export const later = <Text extends string>(english: Text): Text => english;
 
 /** What no catalogue knows stays as it is. */
 export function translated(english: string): string {
-  const message = spoken.fromEnglish?.(english) ?? spoken.messages[english];
+  const message = spoken.messages[english];
   return typeof message === 'string' ? message : english;
+}
+
+/** Renders a message in the current language. Without a translation, the whole message stays English. */
+export function translatedMessage(structured: StructuredMessage | undefined): string {
+  if (structured === undefined) return '';
+  const { messageId, fields, message } = structured;
+  const { byId = {} } = spoken;
+  // Ids come from untrusted trace files, so `constructor` must not match.
+  const translation = Object.hasOwn(byId, messageId) ? byId[messageId] : undefined;
+  if (typeof translation !== 'function') return translation ?? message;
+  const rendered = Object.entries(fields).map(
+    ([name, value]) => [name, renderField(name, value, translatedMessage)] as const,
+  );
+  return translation(Object.fromEntries(rendered));
+}
+
+/** A property's guarantee in the current language, or in English if it has no translation. */
+export function translatedGuarantee({ id, guarantee }: Property): string {
+  const translation = spoken.byId?.[id];
+  return typeof translation === 'string' ? translation : translated(guarantee);
 }
 
 /** Labels of an axis whose ticks are `stepNs` apart (0: there is one): seconds with as many decimals as the step needs. */
@@ -68,7 +90,7 @@ export function plainName(name: string): string {
   return name.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
 }
 
-/** Why something failed, for people. A worker knows no catalogue: the first line of what it says is translated when the page tells of it. */
+/** An error's message in the current language. */
 export function reasonOf(error: unknown): string {
-  return (error instanceof Error ? error.message : String(error)).replace(/.*/, translated);
+  return translatedMessage(messageOfError(error));
 }

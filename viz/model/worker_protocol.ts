@@ -4,6 +4,8 @@
  */
 import type { Intervention, InterventionAction } from '../../sim/faults/intervention.ts';
 import type { ClientLoad, Knobs, RunInfo } from '../../sim/trace/run_info.ts';
+import type { StructuredMessage } from '../../sim/base/message.ts';
+import type { Violation } from '../../sim/trace/violation.ts';
 
 /** What a run is a function of, beside the build: what a link, a branch and the worker's requests hold. */
 export interface RunSpec {
@@ -151,7 +153,7 @@ export interface LiveState {
 /** Worker to page: a sentence for people ("unknown scenario ...; there are ..."). */
 interface RunFailure {
   readonly type: 'error';
-  readonly text: string;
+  readonly error: StructuredMessage;
 }
 
 export interface CatalogueEntry {
@@ -160,8 +162,10 @@ export interface CatalogueEntry {
   readonly members: number;
   readonly clients: number;
   readonly durationMs: number;
-  /** Spare machines, links and the members' configuration, where it says something about them: plain data. */
+  /** The scenario's `links` and `windDownMs`, if it sets them. */
   readonly settings: Readonly<Record<string, unknown>>;
+  /** The options of `etcd()`, or null if the scenario has any other service. */
+  readonly etcdOptions: Readonly<Record<string, unknown>> | null;
 }
 
 export interface Catalogue {
@@ -330,7 +334,7 @@ export interface SwarmReport {
   readonly build: string;
   readonly green: boolean;
   /** Why it is red, a sentence each. */
-  readonly red: readonly string[];
+  readonly red: readonly StructuredMessage[];
   readonly files: readonly string[];
   readonly runs: number;
   readonly failedRuns: number;
@@ -365,11 +369,8 @@ export interface ScenarioRow {
   readonly goals: readonly { readonly goal: string; readonly reached: number; readonly of: number }[];
 }
 
-export interface FailureRow {
-  readonly check: string;
+export interface FailureRow extends Violation {
   readonly signature: string;
-  readonly sentence: string;
-  readonly lines: readonly string[];
   readonly runs: readonly FailedRun[];
 }
 
@@ -410,7 +411,7 @@ export interface Exhibit {
   /** Its script; null for one that has none. */
   readonly script: ExhibitScript | null;
   /** "3 runs (crash-storm, seed 2)": what chance needed without the script; null if nobody has looked. */
-  readonly chance: string | null;
+  readonly chance: StructuredMessage | null;
 }
 
 export interface ExhibitScript {
@@ -426,5 +427,5 @@ export interface Gallery {
   readonly exhibits: readonly Exhibit[];
   readonly missing: readonly { readonly code: string; readonly title: string; readonly why: string }[];
   /** One sentence over all of them. */
-  readonly totals: string;
+  readonly totals: StructuredMessage;
 }

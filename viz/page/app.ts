@@ -18,7 +18,6 @@ import {
   workerClass,
 } from '../model/run_source.ts';
 import { type Language, reasonOf, speak, t } from '../model/text.ts';
-import type { Catalogue } from '../model/translator.ts';
 import { runOfLink } from './link.ts';
 import type { PlacesHost, Rooms } from './rooms.ts';
 import { fetchControls, type OpenRun, openRun } from './run_page.ts';
@@ -47,17 +46,12 @@ const [english] = Object.values(
   import.meta.glob<Language>('../languages/en.json', { query: '?messages', import: 'default', eager: true }),
 );
 const [fetchChinese] = Object.values(
-  import.meta.glob<Catalogue>('../languages/zh.json', { query: '?messages', import: 'default' }),
+  import.meta.glob<Language>('../languages/zh.json', { query: '?messages', import: 'default' }),
 );
 
 /** Chinese is fetched by who reads it. If it can't be had, the page is English. */
 async function useLanguage(tag = ''): Promise<void> {
-  const chinese = tag.startsWith('zh')
-    ? await Promise.all([import('../model/translator.ts'), fetchChinese?.()]).then(
-        ([{ languageOf }, catalogue]) => languageOf(catalogue as Catalogue),
-        () => null,
-      )
-    : null;
+  const chinese = tag.startsWith('zh') ? ((await fetchChinese?.().catch(() => null)) ?? null) : null;
   speak(chinese ?? (english as Language));
   document.documentElement.lang = chinese === null ? 'en' : 'zh-Hans';
 }

@@ -295,7 +295,7 @@ function eventOnOtherLane(session: Session, direction: Direction): number {
   if (selected < 0) return eventBeside(session, direction);
   const order = [
     ...model.info.lanes.filter(({ kind }) => kind === 'world'),
-    ...model.members,
+    ...model.machines,
     ...model.clients,
   ].map(({ id }) => id);
   let at = order.indexOf(lanes[selected] as number);

@@ -1,11 +1,11 @@
 /** The results of a fleet, or of a swarm: counted in the worker, as `detcd report` counts them, and shown with a link to every run that failed. */
 import type { FleetFailure, FleetReport } from '../../sim/trace/fleet_report.ts';
-import { inSeconds } from '../../sim/trace/moment_text.ts';
 import { type Child, h, svg } from '../drawing/dom.ts';
 import { ask, fetchTrace } from '../model/run_source.ts';
-import { t, translated } from '../model/text.ts';
+import { t, translated, translatedMessage } from '../model/text.ts';
 import type { FailedRun, FailureRow, ScenarioRow, SwarmReport } from '../model/worker_protocol.ts';
 import { languageSwitch, logo } from './header.ts';
+import { MessageError } from '../../sim/base/message.ts';
 
 const count = (value: number): string => value.toLocaleString('en-US');
 
@@ -37,7 +37,7 @@ function fleetParts(report: FleetReport, address: string | null): Child[] {
     h(
       'td',
       {},
-      `${count(done)}${seeds === null ? '' : t` of ${count(seeds)}`}${isMutants ? t` mutants` : ''}`,
+      `${seeds === null ? count(done) : t`${count(done)} of ${count(seeds)}`}${isMutants ? t` mutants` : ''}`,
     ),
     h(
       'td',
@@ -131,7 +131,7 @@ function swarmParts(report: SwarmReport): Child[] {
         {},
         green ? t`\u2713 Green: every guarantee held in ${count(report.runs)} runs` : t`\u2717 Red`,
       ),
-      green ? null : h('ul', {}, ...red.map((reason) => h('li', {}, translated(reason)))),
+      green ? null : h('ul', {}, ...red.map((reason) => h('li', {}, translatedMessage(reason)))),
     ),
     figures(report),
     ...titled(t`Failures`, failures.length === 0 ? null : failureList(failures)),
@@ -272,21 +272,22 @@ function failureList(failures: readonly FailureRow[]): HTMLElement {
   return h('ol', { class: 'failures' }, ...failures.map(group));
 }
 
-function group({ check, sentence, lines, runs, signature }: FailureRow): HTMLElement {
+function group(failure: FailureRow): HTMLElement {
+  const { id, details: lines, runs, signature } = failure;
   const [first] = runs;
   const more = runs.length - runsShown;
   return h(
     'li',
     { class: 'failure' },
-    h('h3', {}, h('span', { class: 'failure-count' }, `${runs.length} \u00d7`), translated(check)),
-    h('p', {}, inSeconds(translated(sentence))),
+    h('h3', {}, h('span', { class: 'failure-count' }, `${runs.length} \u00d7`), id),
+    h('p', {}, translatedMessage(failure)),
     lines.length === 0
       ? null
       : h(
           'details',
           {},
           h('summary', {}, t`Why`),
-          h('ul', {}, ...lines.map((line) => h('li', {}, inSeconds(translated(line))))),
+          h('ul', {}, ...lines.map((line) => h('li', {}, translatedMessage(line)))),
         ),
     first === undefined ? null : h('pre', {}, first.again),
     h(
@@ -386,5 +387,7 @@ async function countedReport(
   if (text.slice(0, 32).includes('"detcd fleet"')) return { ...(JSON.parse(text) as FleetReport), address };
   const answer = await ask({ type: 'swarm', files }, () => undefined);
   if (answer.type === 'swarm') return answer;
-  throw new Error(answer.type === 'error' ? answer.text : t`the worker could not read these results`);
+  throw answer.type === 'error'
+    ? new MessageError(answer.error)
+    : new Error(t`the worker could not read these results`);
 }

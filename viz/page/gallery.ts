@@ -1,12 +1,13 @@
 /** The known bugs as cards; and, beside the run of one of them, its story. */
-import { inSeconds, momentText } from '../../sim/trace/moment_text.ts';
+import { momentText } from '../../sim/base/moment_text.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import type { RunParts } from '../lessons/player.ts';
 import { ask } from '../model/run_source.ts';
-import { later, t, translated } from '../model/text.ts';
+import { later, t, translated, translatedMessage } from '../model/text.ts';
 import type { Exhibit, Gallery } from '../model/worker_protocol.ts';
 import { showViolation } from '../panels/violation_panel.ts';
 import { languageSwitch, logo } from './header.ts';
+import { MessageError } from '../../sim/base/message.ts';
 
 /** Every known bug as a card, with a filter by family and words. One click runs its script. */
 export function galleryPage(gallery: Gallery): HTMLElement {
@@ -33,7 +34,9 @@ export function galleryPage(gallery: Gallery): HTMLElement {
     );
     replaceChildren(list, ...shown.map(card));
     found.textContent =
-      shown.length === exhibits.length ? translated(totals) : t`${shown.length} of ${exhibits.length} bugs`;
+      shown.length === exhibits.length
+        ? translatedMessage(totals)
+        : t`${shown.length} of ${exhibits.length} bugs`;
   };
   const filters = filterButtons(exhibits, (chosen) => {
     family = chosen;
@@ -76,21 +79,18 @@ export function galleryPage(gallery: Gallery): HTMLElement {
 
 /** In the reader's language. `check` stays: it is a name, by which the violation is found. */
 export function retold(exhibit: Exhibit): Exhibit {
-  const { source, script, chance } = exhibit;
+  const { source, script } = exhibit;
   const told = ['versions', 'title', 'cause', 'guarantee', 'missed', 'lesson'] as const;
   return {
     ...exhibit,
     ...Object.fromEntries(told.map((field) => [field, translated(exhibit[field])])),
     source: source === 'none' ? source : translated(source),
     script: script && { ...script, schedule: script.schedule.map(translated) },
-    chance: chance && translated(chance),
   };
 }
 
 function textOf({ id, code, title, source, versions, cause, guarantee, check, lesson }: Exhibit): string {
-  return [id, code ?? '', title, source, versions, cause, guarantee, check, translated(check), lesson]
-    .join(' ')
-    .toLowerCase();
+  return [id, code ?? '', title, source, versions, cause, guarantee, check, lesson].join(' ').toLowerCase();
 }
 
 function filterButtons(exhibits: readonly Exhibit[], choose: (family: string | null) => void): HTMLElement {
@@ -138,8 +138,8 @@ function card(exhibit: Exhibit): HTMLElement {
     h(
       'dl',
       { class: 'facts' },
-      ...fact(t`caught by`, translated(check)),
-      ...(chance === null ? [] : fact(t`by chance`, chance)),
+      ...fact(t`caught by`, check),
+      ...(chance === null ? [] : fact(t`by chance`, translatedMessage(chance))),
       ...fact(t`name`, id),
     ),
   );
@@ -152,7 +152,7 @@ export function attachStory(parts: RunParts, english: Exhibit): void {
   const { violations } = session.model.info.verdict;
   const at = Math.max(
     0,
-    violations.findIndex(({ check }) => check === exhibit.check),
+    violations.findIndex(({ id }) => id === exhibit.check),
   );
   const seen = violations[at];
   const show = (): void => showViolation(session, at);
@@ -170,17 +170,17 @@ export function attachStory(parts: RunParts, english: Exhibit): void {
     ),
     ...part(
       t`What happened`,
-      seen?.check === exhibit.check
-        ? h('p', { class: 'story-happened' }, inSeconds(translated(seen.sentence)))
-        : h('p', {}, t`The check \u201c${translated(exhibit.check)}\u201d found nothing in this run.`),
-      seen?.check !== exhibit.check
+      seen?.id === exhibit.check
+        ? h('p', { class: 'story-happened' }, translatedMessage(seen))
+        : h('p', {}, t`The check \u201c${exhibit.check}\u201d found nothing in this run.`),
+      seen?.id !== exhibit.check
         ? null
         : h(
             'button',
             { type: 'button', class: 'strong', onclick: show },
             t`Show it at ${momentText(Math.round(seen.atNs / 1e6) * 1e6)}`,
           ),
-      h('p', { class: 'quiet' }, t`Caught by: ${translated(exhibit.check)}. ${exhibit.missed}`),
+      h('p', { class: 'quiet' }, t`Caught by: ${exhibit.check}. ${exhibit.missed}`),
     ),
     ...part(t`Lesson`, h('p', { class: 'lesson-home' }, exhibit.lesson)),
     h('pre', {}, `npx detcd bugs run ${exhibit.code ?? exhibit.id}`),
@@ -189,7 +189,7 @@ export function attachStory(parts: RunParts, english: Exhibit): void {
   parts.page.classList.add('with-story');
   parts.side.prepend(panel);
   if (seen !== undefined) show();
-  parts.announce(`${exhibit.title}. ${translated(seen?.sentence ?? '')}`);
+  parts.announce(`${exhibit.title}. ${translatedMessage(seen)}`);
 }
 
 function part(title: string, ...children: readonly (HTMLElement | null)[]): HTMLElement[] {
@@ -208,7 +208,9 @@ let known: Promise<Gallery> | null = null;
 export function fetchGallery(): Promise<Gallery> {
   known ??= ask({ type: 'gallery' }, () => undefined).then((answer) => {
     if (answer.type === 'gallery') return answer;
-    throw new Error(answer.type === 'error' ? answer.text : t`the worker knows of no bugs`);
+    throw answer.type === 'error'
+      ? new MessageError(answer.error)
+      : new Error(t`the worker knows of no bugs`);
   });
   known.catch(() => {
     known = null;

@@ -52,10 +52,15 @@ export function header(session: Session, actions: HeaderActions, search: HTMLEle
 function counts(session: Session): HTMLElement {
   const list = h('ul', { class: 'counts', 'aria-label': t`The run in numbers` });
   const render = (): void => {
-    const { info, durationNs, trace } = session.model;
+    const { info, durationNs, trace, machines } = session.model;
+    const isOneCluster = machines.every(
+      (lane) => lane.kind === 'member' && lane.group === machines[0]?.group,
+    );
     list.replaceChildren(
       stat(t`seed`, info.seed),
-      stat(t`members`, String(info.options.members)),
+      isOneCluster
+        ? stat(t`members`, String(info.options.members))
+        : stat(t`machines`, String(machines.length)),
       stat(t`virtual time`, durationText(durationNs)),
       stat(t`events`, countWords(trace.length)),
       stat(t`lost`, countWords(info.summary.messages.dropped)),
@@ -76,9 +81,9 @@ function verdict(session: Session): HTMLElement {
   const { verdict: found } = session.model.info;
   const unknown = found.checks.some((check) => check.status === 'unknown');
   if (!found.passed) {
-    const [first = t`a check`, ...others] = new Set(found.violations.map((violation) => violation.check));
+    const [first = t`a check`, ...others] = new Set(found.violations.map((violation) => violation.id));
     const more = others.length > 0 ? ` + ${others.length}` : '';
-    return verdictPill('violated', '\u2717', t`violated: ${translated(first)}${more}`);
+    return verdictPill('violated', '\u2717', t`violated: ${first}${more}`);
   }
   if (unknown) return verdictPill('unknown', '?', t`undecided`);
   const notPromised = found.checks.filter((check) => check.status === 'not promised').length;

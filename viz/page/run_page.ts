@@ -2,7 +2,7 @@
  * The page of one run: all its parts, and how they are put together. What nobody needs to look at a run (help, saving, the table of events,
  * changing the run) is fetched late.
  */
-import { momentText } from '../../sim/trace/moment_text.ts';
+import { momentText } from '../../sim/base/moment_text.ts';
 import { button, type Child, h, replaceChildren } from '../drawing/dom.ts';
 import type { TimeWindow } from '../drawing/frame.ts';
 import { attachPointer, Tooltip } from '../drawing/pointer.ts';

@@ -1,7 +1,7 @@
 /** A second run below the first, on the same time, and the first event in which they differ. */
 import { arityOfKind, kindSchemas, textArguments } from '../../sim/trace/kinds.ts';
-import { momentText } from '../../sim/trace/moment_text.ts';
-import type { Lane } from '../../sim/trace/run_info.ts';
+import { momentText } from '../../sim/base/moment_text.ts';
+import type { Lane } from '../../sim/base/lane.ts';
 import { type Child, h } from '../drawing/dom.ts';
 import { attachPointer, type Tooltip } from '../drawing/pointer.ts';
 import { Session } from '../drawing/session.ts';

@@ -4,7 +4,7 @@
  */
 import { durationText } from '../../sim/faults/fault.ts';
 import { Kind, kindSchemas, roleNames } from '../../sim/trace/kinds.ts';
-import { momentText } from '../../sim/trace/moment_text.ts';
+import { momentText } from '../../sim/base/moment_text.ts';
 import { type Child, h } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import { countCone } from '../model/cone.ts';
@@ -16,8 +16,9 @@ import { inFlightAt, type LinkTraffic, messageChip, otherEnd, Outcome } from '..
 import { noteLane } from '../model/notes.ts';
 import { operationPath, type PathEvent } from '../model/operation_path.ts';
 import type { Operation } from '../model/operations.ts';
-import { countWords, later, plainName, t, translated } from '../model/text.ts';
+import { countWords, later, plainName, t, translated, translatedMessage } from '../model/text.ts';
 import { facts, jump, section } from './parts.ts';
+import { isEtcdMember } from '../model/lanes.ts';
 
 const effectsMax = 24;
 const siblingsMax = 8;
@@ -102,9 +103,9 @@ function operationSection(session: Session, operation: Operation): HTMLElement {
       : t`none`;
   return section(
     t`Operation`,
-    operation.illegal === ''
+    operation.illegal === null
       ? null
-      : h('p', { class: 'illegal' }, t`\u2717 Illegal: ${translated(operation.illegal)}`),
+      : h('p', { class: 'illegal' }, t`\u2717 Illegal: ${translatedMessage(operation.illegal)}`),
     facts([
       [t`client`, laneName(session.model, operation.lane)],
       [t`call`, operation.words],
@@ -159,30 +160,34 @@ function memberSection(session: Session, event: number, go: (event: number) => v
   const { model } = session;
   const lane = model.trace.lanes[event] as number;
   const life = model.lives.get(lane);
-  if (life === undefined) return [];
-  const state = memberStateAt(model.trace, life, model.progress.get(lane), event);
-  const role = state.role;
-  const leader = role === undefined || role.leader === 0 ? t`unknown` : `n${role.leader}`;
-  return [
-    section(
-      t`${laneName(model, lane)} at this moment`,
-      facts([
-        [
-          t`role`,
-          translated(
-            state.gap?.kind ??
-              (role === undefined ? later('not started') : plainName(roleNames[role.role] ?? '')),
-          ),
-        ],
-        [t`term`, role === undefined ? '' : String(role.term)],
-        [t`leader`, leader],
-        [t`commit index`, String(state.commit)],
-        [t`applied index`, String(state.applied)],
-        [t`revision`, String(state.revision)],
-      ]),
-    ),
-    storageSections(session, lane, event, go),
+  const machine = model.machines.find(({ id }) => id === lane);
+  if (life === undefined || machine === undefined) return [];
+  const { role, gap, commit, applied, revision } = memberStateAt(
+    model.trace,
+    life,
+    model.progress.get(lane),
+    event,
+  );
+  const hasRoles = machine.kind === 'member';
+  const whileUp = hasRoles ? plainName(roleNames[role?.role ?? 0] ?? '') : later('running');
+  const rows: [string, string][] = [
+    [
+      hasRoles ? t`role` : t`state`,
+      translated(gap?.kind ?? (role === undefined ? later('not started') : whileUp)),
+    ],
   ];
+  if (hasRoles)
+    rows.push(
+      [t`term`, role === undefined ? '' : String(role.term)],
+      [t`leader`, role === undefined || role.leader === 0 ? t`unknown` : laneName(model, role.leader)],
+    );
+  if (isEtcdMember(machine))
+    rows.push(
+      [t`commit index`, String(commit)],
+      [t`applied index`, String(applied)],
+      [t`revision`, String(revision)],
+    );
+  return [section(t`${machine.name} at this moment`, facts(rows)), storageSections(session, lane, event, go)];
 }
 
 const eventsMax = 40;
@@ -323,8 +328,10 @@ function storageSections(
 ): HTMLElement {
   const place = h('div', { class: 'storage' });
   setTimeout(() => {
-    if (place.isConnected)
-      place.append(logSection(session, lane, event, go), diskSection(session, lane, event));
+    if (!place.isConnected) return;
+    if (session.model.members.some(({ id }) => id === lane))
+      place.append(logSection(session, lane, event, go));
+    place.append(diskSection(session, lane, event));
   }, restMs);
   return place;
 }
@@ -463,7 +470,7 @@ function linkRows(
 function clocksSection(session: Session, event: number): HTMLElement | null {
   const { model } = session;
   const atNs = model.trace.timesNs[event] as number;
-  const rows = model.members.flatMap((lane, i) => {
+  const rows = model.machines.flatMap((lane, i) => {
     const clock = clockAt(model.info.interventions, i + 1, atNs);
     return isTrue(clock) ? [] : [[lane.name, clockWords(clock)] as const];
   });

@@ -1,6 +1,6 @@
 /** Every event as a row of a table, which is also the text alternative of the picture. Only the rows in sight exist. */
 import { kindSchemas } from '../../sim/trace/kinds.ts';
-import { momentText } from '../../sim/trace/moment_text.ts';
+import { momentText } from '../../sim/base/moment_text.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import { argumentRows, eventSentence, laneName } from '../model/event_words.ts';

@@ -8,6 +8,7 @@ import type { Session } from '../drawing/session.ts';
 import { workerClass } from '../model/run_source.ts';
 import { t } from '../model/text.ts';
 import type { LookPanel } from './look_panel.ts';
+import { isEtcdMember } from '../model/lanes.ts';
 
 export class InsidePanel {
   readonly element = h('section', { class: 'part inside' });
@@ -63,8 +64,8 @@ export class InsidePanel {
 }
 
 /** Why a run can't be run again here, in a sentence; null if it can. */
-function whyNoLook({ options, messageTypes }: RunInfo): string | null {
-  if (messageTypes !== undefined)
+function whyNoLook({ options, lanes }: RunInfo): string | null {
+  if (!lanes.some(isEtcdMember))
     return t`These machines run another program than etcd: their lanes have all that it shows.`;
   const { imported, source } = options;
   if (imported !== undefined && imported.length > 0)

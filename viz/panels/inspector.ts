@@ -3,15 +3,24 @@
  * selected event (event_panel.ts) and, if asked, of a member's memory (inside_panel.ts).
  */
 import { Kind } from '../../sim/trace/kinds.ts';
-import { knobText, momentText } from '../../sim/trace/moment_text.ts';
-import type { CheckResult, DamagedMember, RunInfo } from '../../sim/trace/run_info.ts';
+import { knobText, momentText } from '../../sim/base/moment_text.ts';
+import type { DamagedMember, RunInfo } from '../../sim/trace/run_info.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import { manyEvents } from '../drawing/frame.ts';
 import type { Session } from '../drawing/session.ts';
-import { countWords, later, plainName, t, translated } from '../model/text.ts';
+import {
+  countWords,
+  later,
+  plainName,
+  t,
+  translated,
+  translatedMessage,
+  translatedGuarantee,
+} from '../model/text.ts';
 import { eventPanel } from './event_panel.ts';
 import { InsidePanel } from './inside_panel.ts';
 import { facts, jump, section } from './parts.ts';
+import type { CheckResult } from '../../sim/trace/violation.ts';
 
 const beginsAfterMs = 300;
 
@@ -152,7 +161,11 @@ function runPanel(session: Session, go: (event: number) => void): HTMLElement[] 
     section(
       t`What was done`,
       ...story.map((flag) =>
-        jump(translated(flag.words), momentText(Math.round(flag.atNs / 1e6) * 1e6), () => go(flag.event)),
+        jump(
+          translatedMessage(flag.description) || translated(flag.words),
+          momentText(Math.round(flag.atNs / 1e6) * 1e6),
+          () => go(flag.event),
+        ),
       ),
       story.length === 0
         ? h('p', { class: 'quiet' }, session.live ? t`Nothing yet.` : t`Nothing: all went well by itself.`)
@@ -171,10 +184,10 @@ function checkItem(check: CheckResult): HTMLElement {
     h(
       'div',
       {},
-      h('strong', {}, translated(check.name)),
+      h('strong', {}, check.id),
       h('span', { class: 'status' }, translated(check.status)),
-      h('p', {}, translated(check.guarantee)),
-      h('p', { class: 'quiet' }, translated(check.detail)),
+      h('p', {}, translatedGuarantee(check)),
+      h('p', { class: 'quiet' }, translatedMessage(check.detail)),
     ),
   );
 }
@@ -186,7 +199,7 @@ const copyWords: Readonly<Record<DamagedMember['copy'], string>> = {
 };
 
 /** What disk faults did to the members' copies, and what broke that nobody promised on such disks. */
-function damageSections({ verdict, options }: RunInfo): HTMLElement[] {
+function damageSections({ verdict, options, lanes }: RunInfo): HTMLElement[] {
   const { damage } = verdict;
   const sections: HTMLElement[] = [];
   if (damage !== undefined) {
@@ -200,7 +213,7 @@ function damageSections({ verdict, options }: RunInfo): HTMLElement[] {
         h('p', {}, lost),
         facts(
           damage.members.map(({ member, faults, copy }) => [
-            `n${member}`,
+            lanes[member]?.name ?? '',
             `${faults.map(plainName).join(', ')}: ${translated(copyWords[copy])}`,
           ]),
         ),
@@ -210,12 +223,12 @@ function damageSections({ verdict, options }: RunInfo): HTMLElement[] {
         damage.expected.length === 0 ? null : h('h4', {}, t`broke, and was not promised`),
         ...damage.expected
           .slice(0, 12)
-          .map(({ atNs, sentence }) =>
+          .map(({ atNs, ...description }) =>
             h(
               'p',
               { class: 'expected' },
               h('span', { class: 'quiet' }, `${momentText(atNs)} `),
-              translated(sentence),
+              translatedMessage(description),
             ),
           ),
       ),

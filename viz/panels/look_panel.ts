@@ -1,12 +1,12 @@
 /** A look into a member's memory: asked of the worker, which runs the run again up to there, and told in words and tables. */
 import { durationText } from '../../sim/faults/fault.ts';
-import { momentText } from '../../sim/trace/moment_text.ts';
+import { momentText } from '../../sim/base/moment_text.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import { memberStateAt } from '../model/members.ts';
 import { workerClass } from '../model/run_source.ts';
-import { plainName, t, translated } from '../model/text.ts';
+import { plainName, t, translated, translatedMessage } from '../model/text.ts';
 import { prefixSum } from '../model/trace.ts';
 import type {
   GenerationLook,
@@ -193,7 +193,7 @@ class LookSource {
     const worker = new Made();
     worker.addEventListener('message', ({ data }: MessageEvent<WorkerMessage>) => {
       if (data.type === 'look') this.heard(data);
-      else if (data.type === 'error') this.heard(translated(data.text));
+      else if (data.type === 'error') this.heard(translatedMessage(data.error));
     });
     worker.addEventListener('error', (event) => {
       this.heard(event.message || t`the worker that runs scenarios could not be started`);

@@ -8,7 +8,7 @@
  * it rests (`t`, in ns), and ask for nothing but the stage (`embed`).
  */
 import { Kind, roleNames } from '../../sim/trace/kinds.ts';
-import { momentText } from '../../sim/trace/moment_text.ts';
+import { momentText } from '../../sim/base/moment_text.ts';
 import { button, h, svg } from '../drawing/dom.ts';
 import { isShown, phoneShape, type Plain, plainAnswer, plainCall, Ring } from '../drawing/ring.ts';
 import type { Session } from '../drawing/session.ts';
@@ -18,7 +18,7 @@ import { Role } from '../model/members.ts';
 import { Group, messagesTouching, visibleEndNs } from '../model/messages.ts';
 import type { RunModel } from '../model/run_model.ts';
 import { linkWords } from '../model/run_source.ts';
-import { later, reasonOf, t, translated } from '../model/text.ts';
+import { later, reasonOf, t, translated, translatedMessage } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 import '../style/lesson.css';
 
@@ -71,14 +71,17 @@ export function newsAt(model: RunModel, atNs: number, plain: Plain | null, isAsk
   const flag = model.flags.findLast(
     (each) => each.atNs <= atNs && !(isAsking && (each.kind === 'violation' || each.kind === 'goal')),
   );
-  const words = isAsking && flag?.short.startsWith('crash ') === true ? flag.short : flag?.words;
+  const description =
+    isAsking && flag?.shortDescription?.messageId === 'fault/crash-short'
+      ? flag.shortDescription
+      : flag?.description;
   const { campaign, leader } = model.rare.get(-1) ?? {};
   const event = Math.max(
     ...[campaign, leader].map((index) => index?.refs[lowerBound(index.timesNs, atNs + 1) - 1] ?? -1),
   );
   return event > (flag?.event ?? -1)
     ? eventSentence(model, event)
-    : translated(words ?? later('The machines start.'));
+    : translatedMessage(description) || translated(flag?.words ?? later('The machines start.'));
 }
 
 /** An event in the words of a beginner; '' for one that is no news. */

@@ -1,12 +1,13 @@
 /** The timeline as a picture to keep. The layers draw it once more, with a pen that writes SVG; a PNG is made of that. */
 import { durationText } from '../../sim/faults/fault.ts';
-import { momentText } from '../../sim/trace/moment_text.ts';
+import { momentText } from '../../sim/base/moment_text.ts';
 import { font, type Frame } from '../drawing/frame.ts';
 import { drawFrame } from '../drawing/layers.ts';
 import type { Pen } from '../drawing/pen.ts';
 import type { Session } from '../drawing/session.ts';
 import { stateText } from '../drawing/timeline.ts';
 import { t, tickText } from '../model/text.ts';
+import { isMachine } from '../model/lanes.ts';
 
 const gutterWidth = 124;
 const headHeight = 34;
@@ -63,7 +64,7 @@ function margins(session: Session, frame: Frame, title: string): string {
   const momentNs = selected < 0 ? window.endNs - 1 : (model.trace.timesNs[selected] as number);
   for (const row of rows.list) {
     const y = headHeight + axisHeight + row.center;
-    const isMember = row.lane.kind === 'member';
+    const isMember = isMachine(row.lane);
     const name = row.lane.kind === 'world' ? t`faults` : row.lane.name;
     write(name, 12, y + 3, isMember ? 14 : 11, isMember ? 700 : 400, isMember ? palette.ink : palette.muted);
     const state = stateText(row, momentNs, session);

@@ -4,12 +4,12 @@
  */
 import { durationText } from '../../sim/faults/fault.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
-import { inSeconds, momentText } from '../../sim/trace/moment_text.ts';
+import { momentText } from '../../sim/base/moment_text.ts';
 import { h, svg } from '../drawing/dom.ts';
 import type { Session } from '../drawing/session.ts';
 import type { RareSort } from '../model/rare.ts';
 import type { RunModel } from '../model/run_model.ts';
-import { later, t, tickText, translated } from '../model/text.ts';
+import { later, t, tickText, translated, translatedMessage } from '../model/text.ts';
 import { lowerBound } from '../model/trace.ts';
 
 /** A view that has not moved for so long has come to rest. */
@@ -136,9 +136,7 @@ export class TransportBar {
     else {
       this.session.turnToViolation(came.violation);
       const broken = this.session.model.info.verdict.violations[came.violation];
-      this.actions.say(
-        t`Stopped, for ${translated(broken?.check ?? '')} broke: ${inSeconds(translated(broken?.sentence ?? ''))}`,
-      );
+      this.actions.say(t`Stopped, for ${broken?.id ?? ''} broke: ${translatedMessage(broken)}`);
     }
   }
 
@@ -328,7 +326,7 @@ function violationEvent({ info, operations }: RunModel, at: number): number {
   const illegal = violation.operations
     .map((id) => operations.byId(id))
     .find((operation) => operation !== undefined);
-  return illegal?.invokeEvent ?? violation.events[0] ?? -1;
+  return illegal?.invokeEvent ?? violation.evidence[0] ?? -1;
 }
 
 export function stopsOf(model: RunModel): Stop[] {

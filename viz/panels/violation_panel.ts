@@ -1,10 +1,10 @@
 /** What broke in a run, and the way to it. */
-import { inSeconds, momentText } from '../../sim/trace/moment_text.ts';
-import type { Violation } from '../../sim/trace/run_info.ts';
+import { momentText } from '../../sim/base/moment_text.ts';
 import { type Child, h, replaceChildren } from '../drawing/dom.ts';
 import { windowAround } from '../drawing/frame.ts';
 import type { Session } from '../drawing/session.ts';
-import { t, translated } from '../model/text.ts';
+import { t, translatedMessage } from '../model/text.ts';
+import type { Violation } from '../../sim/trace/violation.ts';
 
 /** A strip with one violation at a time: the sentence, the explanation, and the way to it. Null for a run without one. */
 export function violationPanel(session: Session): HTMLElement | null {
@@ -27,14 +27,14 @@ function content(session: Session): Child[] {
     h(
       'div',
       { class: 'violation-text' },
-      h('p', {}, h('strong', {}, `${translated(shown.check)}: `), inSeconds(translated(shown.sentence))),
-      shown.lines.length === 0
+      h('p', {}, h('strong', {}, `${shown.id}: `), translatedMessage(shown), locationOf(shown)),
+      shown.details.length === 0
         ? null
         : h(
             'details',
             {},
             h('summary', {}, t`Why`),
-            h('ul', {}, ...shown.lines.map((line) => h('li', {}, inSeconds(translated(line))))),
+            h('ul', {}, ...shown.details.map((line) => h('li', {}, translatedMessage(line)))),
           ),
     ),
     violations.length > 1 ? turner(session, at, violations.length) : null,
@@ -44,6 +44,12 @@ function content(session: Session): Child[] {
       t`Show it at ${momentText(Math.round(shown.atNs / 1e6) * 1e6)}`,
     ),
   ];
+}
+
+function locationOf({ location }: Violation): Child {
+  return location === undefined
+    ? null
+    : h('code', { class: 'violation-location' }, ` (${location.file}:${location.line})`);
 }
 
 function turner(session: Session, at: number, count: number): HTMLElement {
@@ -81,7 +87,7 @@ export function showViolation(session: Session, at: number): void {
   const [illegal] = concerned;
   if (illegal === undefined) {
     session.show(windowAround(violation.atNs - beforeNs, violation.atNs, model.durationNs, 1.5 * beforeNs));
-    session.select(violation.events[0] ?? -1);
+    session.select(violation.evidence[0] ?? -1);
     return;
   }
   // The operations it contradicts come into view, too, when they are near enough to be told apart.

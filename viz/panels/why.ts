@@ -16,8 +16,7 @@
 import { durationText } from '../../sim/faults/fault.ts';
 import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { argument, Kind, type KindName } from '../../sim/trace/kinds.ts';
-import { momentText } from '../../sim/trace/moment_text.ts';
-import type { Violation } from '../../sim/trace/run_info.ts';
+import { momentText } from '../../sim/base/moment_text.ts';
 import { h } from '../drawing/dom.ts';
 import { windowAround } from '../drawing/frame.ts';
 import type { Change, Session } from '../drawing/session.ts';
@@ -29,6 +28,9 @@ import type { RunModel } from '../model/run_model.ts';
 import { t, translated } from '../model/text.ts';
 import { eventsOf, lowerBound } from '../model/trace.ts';
 import { jump, section } from './parts.ts';
+import type { Violation } from '../../sim/trace/violation.ts';
+import type { MessageField, StructuredMessage } from '../../sim/base/message.ts';
+import { hasEtcdClients } from '../model/lanes.ts';
 
 interface Cause {
   readonly event: number;
@@ -77,7 +79,9 @@ export function causesOf(model: RunModel, violation: Violation): Cause[] {
     operations.length > 0
       ? Math.min(...operations.map(({ invokeEvent }) => invokeEvent))
       : (eventsOf(trace, 'crash').findLast((event) => event <= last) ?? 0);
-  const isEtcd = model.info.messageTypes === undefined;
+  const isEtcd =
+    model.members.length > 0 &&
+    (model.members.length === model.machines.length || concernsEtcd(model, violation));
   const stories = [
     () => [
       ...forgotten(model, first, last),
@@ -97,20 +101,32 @@ export function causesOf(model: RunModel, violation: Violation): Cause[] {
       ? found
       : [{ event: fault.event, words: t`The last fault before: ${translated(fault.words)}` }]),
     ...operations.map((operation) => heard(model, operation)),
-    ...violation.events
+    ...violation.evidence
       .filter((event) => event >= 0 && event < trace.length)
+      // The operations are listed above, at their responses.
+      .filter(
+        (event) => trace.kinds[event] !== Kind.invoke || !violation.operations.includes(trace.arg(event, 0)),
+      )
       .slice(0, toldMax)
       .map((event) => ({
         event,
         words:
           trace.kinds[event] === Kind.violation
-            ? t`A promise breaks: ${translated(violation.check)}`
+            ? t`A promise breaks: ${violation.id}`
             : eventSentence(model, event),
       })),
   ];
   return causes
     .filter(({ event }, at) => causes.findIndex((each) => each.event === event) === at)
     .toSorted((a, b) => a.event - b.event);
+}
+
+/** In a mixed run, what happened inside etcd explains only the violations of etcd's own properties. */
+function concernsEtcd({ info }: RunModel, { id }: Violation): boolean {
+  return (
+    /^(?:etcd|raft|storage|lease|watch)\//.test(id) ||
+    (id.startsWith('history/') && hasEtcdClients(info.lanes))
+  );
 }
 
 const nameOf = ({ info }: RunModel, lane: number): string =>
@@ -255,15 +271,22 @@ const isElected =
 const cause = (event: number, words: (event: number) => string): Cause[] =>
   event < 0 ? [] : [{ event, words: words(event) }];
 
-/** A checker names the member that is wrong first. A violation has its numbers in its sentence alone, which is English in every trace. */
-function blamed({ members }: RunModel, { sentence }: Violation): number {
-  const [name] = /\bn\d+\b/.exec(sentence) ?? [];
+/** A message and all messages nested in its fields. */
+function partsOf(field: MessageField): StructuredMessage[] {
+  if (typeof field !== 'object' || field === null) return [];
+  if ('messageId' in field) return [field, ...Object.values(field.fields).flatMap(partsOf)];
+  return Object.values(field).flatMap(partsOf);
+}
+
+/** The member that a violation is about, or -1. */
+function blamed({ members }: RunModel, { fields }: Violation): number {
+  const name = fields['member'] ?? fields['leader'] ?? fields['first'];
   return members.find((member) => member.name === name)?.id ?? -1;
 }
 
 /** The first commit that reaches the entry that a violation names. */
-function commitOf({ trace }: RunModel, { sentence }: Violation): { index: number; commit: number } {
-  const index = Number(/\bentry (\d+) of term/.exec(sentence)?.[1]);
+function commitOf({ trace }: RunModel, { fields }: Violation): { index: number; commit: number } {
+  const index = Number(fields['index']);
   return { index, commit: eventsOf(trace, 'commit').find((event) => trace.arg(event, 0) >= index) ?? -1 };
 }
 
@@ -280,7 +303,7 @@ function cutAt({ trace, cuts, flags }: RunModel, event: number): Cause[] {
 function countedEarly(model: RunModel, violation: Violation): Cause[] {
   const { trace, members } = model;
   const { index, commit } = commitOf(model, violation);
-  if (commit < 0 || !violation.sentence.includes(' as committed')) return [];
+  if (commit < 0 || violation.messageId !== 'raft/commit-without-quorum') return [];
   const entryAt = (lane: number, event: number) =>
     raftLogAt(model, lane, event, 1000).find((entry) => entry.index === index);
   const early = members.flatMap(({ id, name }) => {
@@ -319,7 +342,7 @@ function leaderLacks(model: RunModel, violation: Violation, last: number): Cause
     last,
     (event) => trace.lanes[event] === lane && isElected(model)(event),
   );
-  if (commit < 0 || elected < 0 || !violation.sentence.includes(' leads term ')) return [];
+  if (commit < 0 || elected < 0 || violation.messageId !== 'raft/leader-lacks-entry') return [];
   const [name, term] = [nameOf(model, lane), trace.arg(elected, argument('role', 'term'))];
   const votes = eventsOf(trace, 'vote').filter(
     (event) =>
@@ -370,16 +393,22 @@ function rebuilt(model: RunModel, violation: Violation, last: number): Cause[] {
 
 // --- a watch hears wrongly
 
-function watchMisled(model: RunModel, { sentence }: Violation, last: number): Cause[] {
+function watchMisled(model: RunModel, violation: Violation, last: number): Cause[] {
   const { trace, operations } = model;
-  const [, watch, client] = /^watch (\d+) of (\S+)/.exec(sentence) ?? [];
+  const parts = partsOf(violation);
+  const fields =
+    parts.find(({ messageId }) => messageId === 'watch/id-and-client')?.fields ?? violation.fields;
+  const { id, watch = id, client } = fields;
+  if (typeof watch !== 'number' || typeof client !== 'string') return [];
   const news = eventsOf(trace, 'watched').filter(
-    (event) => event <= last && trace.arg(event, 0) === Number(watch) && whoAt(model, event) === client,
+    (event) => event <= last && trace.arg(event, 0) === watch && whoAt(model, event) === client,
   );
   const [opened] = news;
   if (opened === undefined) return [];
   // The change that is missed, or heard of wrongly, is named last.
-  const revision = Number([...sentence.matchAll(/\) of revision (\d+)/g)].at(-1)?.[1]);
+  const revision = Number(
+    parts.findLast(({ messageId }) => messageId === 'watch/change')?.fields['revision'],
+  );
   const made = eventsOf(trace, 'apply').find((event) => trace.arg(event, 1) >= revision) ?? -1;
   const resumed =
     news.findLast((event) => trace.text(event, argument('watched', 'text')).includes('"resumed"')) ?? -1;
@@ -400,10 +429,13 @@ function watchMisled(model: RunModel, { sentence }: Violation, last: number): Ca
 
 // --- nobody leads
 
-function leaderless(model: RunModel, { sentence }: Violation, last: number): Cause[] {
+function leaderless(model: RunModel, violation: Violation, last: number): Cause[] {
   const { trace, flags } = model;
   const elected = lastOf(model, 'role', last, isElected(model));
-  if (!sentence.includes('nobody leads') || elected < 0) return [];
+  const hasNoLeader = partsOf(violation).some(
+    ({ messageId }) => messageId === 'liveness/no-leader' || messageId === 'progress/no-leader',
+  );
+  if (!hasNoLeader || elected < 0) return [];
   const lane = trace.lanes[elected] as number;
   const ends = [...eventsOf(trace, 'role', 'crash', 'stopped', 'failed')];
   const gone = ends.find((event) => event > elected && event <= last && trace.lanes[event] === lane) ?? -1;
@@ -427,10 +459,10 @@ function leaderless(model: RunModel, { sentence }: Violation, last: number): Cau
 
 // --- a lease changes hands
 
-function leaseHandedOver(model: RunModel, { check }: Violation, last: number): Cause[] {
+function leaseHandedOver(model: RunModel, { id }: Violation, last: number): Cause[] {
   const elected = lastOf(model, 'role', last, isElected(model));
   const before = lastOf(model, 'role', elected - 1, isElected(model));
-  if (!/\blease\b/.test(check) || before < 0) return [];
+  if (!/\blease\b/.test(id) || before < 0) return [];
   const lane = model.trace.lanes[before] as number;
   const since = (kind: KindName): number =>
     lastOf(model, kind, last, (event) => event > before && onLane(model, lane)(event));

@@ -1,15 +1,13 @@
 /** A live run, as the worker keeps it. */
 import { nsPerMs } from '../../core/limits.ts';
-import { anySystem, runScenario, sizesOf } from '../../scenarios/any_run.ts';
-import type { RunRequest } from '../../sim/services/etcd/run.ts';
-import { checkInterventions } from '../../sim/faults/check.ts';
 import type { InterventionAction } from '../../sim/faults/intervention.ts';
-import type { AnyRun } from '../../sim/run/run.ts';
+import { openRun, type Run, type RunRequest, runScenario } from '../../sim/run/run.ts';
 import { beginningOf, checkSameBeginning } from '../../sim/search/timeline.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import type { Trace } from '../../sim/trace/trace.ts';
 import type { ForkPoint, LiveState, RunSpec, TraceSlice } from '../model/worker_protocol.ts';
 import { requestOf, SpecError } from './requests.ts';
+import { msg, MessageError } from '../../sim/base/message.ts';
 
 /** A step goes over so many events of the scheduler that leave no trace, such as polls, before it gives up. */
 const stepEventsMax = 100_000;
@@ -20,13 +18,13 @@ const stepEventsMax = 100_000;
  */
 export class LiveSession {
   private readonly request: RunRequest;
-  private readonly run: AnyRun;
+  private readonly run: Run;
   private readonly cutter: SliceCutter;
   private readonly endNs: number;
   private nowNs = 0;
   private over = false;
 
-  /** Throws SpecError, InterventionError or ForkError. */
+  /** Throws SpecError, UsageError or ForkError. */
   constructor(spec: RunSpec, fork: ForkPoint | null) {
     const given = requestOf(spec);
     const request = fork === null ? given : beginningOf(given, fork.recorded, fork.rest);
@@ -34,9 +32,13 @@ export class LiveSession {
     this.endNs = (request.durationMs ?? request.scenario.durationMs) * nsPerMs;
     if (fork !== null && (fork.atNs < 1 || fork.atNs >= this.endNs))
       throw new SpecError(
-        `expected a time until the load ends at ${this.endNs / 1e9} s, got ${fork.atNs / 1e9} s`,
+        msg(
+          'viewer/fork-too-late',
+          'expected a time until the load ends at {endSeconds} s, got {seconds} s',
+          { endSeconds: this.endNs / 1e9, seconds: fork.atNs / 1e9 },
+        ),
       );
-    this.run = anySystem.open(request);
+    this.run = openRun(request);
     this.cutter = new SliceCutter(this.run.trace);
     if (fork !== null) this.leave(fork);
   }
@@ -45,7 +47,13 @@ export class LiveSession {
   private leave({ atNs, rest, recorded }: ForkPoint): void {
     this.goTo(atNs - 1);
     if (this.nowNs < atNs - 1)
-      throw new SpecError(`a fork at ${atNs} ns: something broke, and the load ended at ${this.nowNs} ns`);
+      throw new SpecError(
+        msg(
+          'viewer/fork-after-violation',
+          'a fork at {at} ns: something broke, and the load ended at {end} ns',
+          { at: atNs, end: this.nowNs },
+        ),
+      );
     if (rest === 'nemesis') checkSameBeginning(this.run, recorded, atNs);
     if (rest === 'nothing') this.run.stopNemesis();
   }
@@ -77,7 +85,6 @@ export class LiveSession {
     if (this.over) return this.state(0);
     const atNs = this.nowNs + 1;
     const list = actions.map((action) => ({ ...action, atNs }));
-    checkInterventions(list, sizesOf(this.request));
     const before = this.run.interventions.length;
     this.run.scheduleInterventions(list);
     this.goTo(atNs);
@@ -97,7 +104,12 @@ export class LiveSession {
     const file = runScenario({ ...this.request, durationMs, interventions });
     const shared = Math.min(trace.length, file.trace.length);
     if (shared < trace.length || file.trace.digestBefore(shared) !== trace.digestBefore(shared))
-      throw new Error('the run does not come to the same events again: this is a mistake of the program');
+      throw new MessageError(
+        msg(
+          'viewer/replay-diverged',
+          'the run does not come to the same events again: this is a mistake of the program',
+        ),
+      );
     return file;
   }
 

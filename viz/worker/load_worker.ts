@@ -2,7 +2,7 @@
 import { decodeColumns, looksLikeLines } from '../../sim/trace/codec.ts';
 import { columnsOf } from '../model/build_columns.ts';
 import { buffersOf, type LoadMessage, type LoadRequest, unpack } from '../model/load_protocol.ts';
-import { reasonOf } from '../model/text.ts';
+import { messageOfError } from '../../sim/base/message.ts';
 
 const scope = self as unknown as DedicatedWorkerGlobalScope;
 
@@ -42,6 +42,6 @@ function handOver({ info, columns: trace }: ReturnType<typeof decodeColumns>): v
 
 scope.addEventListener('message', ({ data }: MessageEvent<LoadRequest>) => {
   void load(data)
-    .catch((error: unknown) => post({ type: 'error', text: reasonOf(error) }))
+    .catch((error: unknown) => post({ type: 'error', error: messageOfError(error) }))
     .finally(() => scope.close());
 });

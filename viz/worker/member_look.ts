@@ -7,8 +7,9 @@ import type { KeyRange } from '../../core/store/mvcc/revision.ts';
 import type { MvccStore } from '../../core/store/mvcc/store.ts';
 import type { Watcher, WatchStream } from '../../core/store/watch/watch_stream.ts';
 import type { WatchableStore } from '../../core/store/watch/watchable_store.ts';
-import type { OpenRun } from '../../sim/services/etcd/run.ts';
-import { etcd } from '../../sim/services/etcd/run.ts';
+import type { Run } from '../../sim/run/run.ts';
+import type { Cluster } from '../../sim/services/etcd/cluster.ts';
+import { clusterOf } from '../../sim/services/etcd/service.ts';
 import { Timeline } from '../../sim/search/timeline.ts';
 import { prefixSum } from '../model/trace.ts';
 import type {
@@ -23,6 +24,7 @@ import type {
   WatchesLook,
 } from '../model/worker_protocol.ts';
 import { requestOf } from './requests.ts';
+import { msg, MessageError } from '../../sim/base/message.ts';
 
 /** Worlds that stand still along a run: a step back runs at most an eighth of it. Each takes the memory of a cluster. */
 const keyframes = 8;
@@ -30,14 +32,14 @@ const sliceNs = 200_000_000;
 
 /** Answers what was in a member's memory, at any time of one run. Going on from the last answer is quick; so is going back, after a while. */
 export class MemberLooks {
-  private timeline: Timeline<OpenRun> | null = null;
+  private timeline: Timeline | null = null;
   private run = '';
 
   /** Throws SpecError for a run that this build does not have. */
   look({ spec, member, atNs }: LookRequest): MemberLook {
     const run = JSON.stringify(spec);
     if (this.timeline === null || run !== this.run) {
-      this.timeline = new Timeline(etcd, requestOf(spec), { keyframes, clock: () => performance.now() });
+      this.timeline = new Timeline(requestOf(spec), { keyframes, clock: () => performance.now() });
       this.run = run;
     }
     const moment = this.timeline.seek(atNs);
@@ -56,14 +58,20 @@ const watchersMax = 200;
 const leasesMax = 200;
 const valueMax = 80;
 
-type Process = OpenRun['cluster']['processes'][number];
+type Process = Cluster['processes'][number];
 
 /** What is in a member's memory where the run stands. `askedNs`: the virtual time that was asked for. */
-export function stateAt({ cluster }: OpenRun, member: number, askedNs: number): MemberLook {
+export function stateAt(run: Run, member: number, askedNs: number): MemberLook {
+  const cluster = clusterOf(run);
   const { trace, scheduler } = cluster.world;
   const process = cluster.processes[member - 1];
   if (process === undefined)
-    throw new RangeError(`expected a member from 1 to ${cluster.processes.length}, got ${member}`);
+    throw new MessageError(
+      msg('viewer/unknown-member', 'expected a member from 1 to {members}, got {member}', {
+        members: cluster.processes.length,
+        member,
+      }),
+    );
   const present = process.member;
   const state = present?.state ?? null;
   const status = present?.status() ?? null;

@@ -2,18 +2,16 @@
  * What the page asks of the simulator, apart from live runs: a run, the nearest one that passes, the list of scenarios, the known bugs. What
  * comes from a link is a person's input: it is checked, and a mistake is answered in a sentence.
  */
-import { isBugId } from '../../core/bugs.ts';
-import { clientsMax, durationMsMax, membersMax } from '../../core/limits.ts';
-import { runScenario, sizesOf } from '../../scenarios/any_run.ts';
+import { clientsMax, durationMsMax, machinesMax } from '../../core/limits.ts';
 import type { BugScript } from '../../scenarios/bugs/planted_bug.ts';
 import { missingBugs } from '../../scenarios/bugs/registry.ts';
 import { allStories, findScenario } from '../../scenarios/catalogue.ts';
-import { findingText, gallery, galleryTotals } from '../../cli/bug_gallery.ts';
+import { findingText, gallery, galleryTotals } from '../../sim/api/bug_gallery.ts';
 import { checkKnobs } from '../../sim/services/etcd/knobs.ts';
 import type { Knobs } from '../../sim/trace/run_info.ts';
-import type { RunRequest } from '../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../sim/services/etcd/scenario.ts';
-import { interventionsFrom } from '../../sim/faults/check.ts';
+import { type RunRequest, runScenario } from '../../sim/run/run.ts';
+import type { CompleteScenario } from '../../sim/run/scenario.ts';
+import { isEtcdService } from '../../sim/services/etcd/service.ts';
 import { type Intervention, isWord } from '../../sim/faults/intervention.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import type {
@@ -24,35 +22,45 @@ import type {
   NearestRequest,
   RunSpec,
 } from '../model/worker_protocol.ts';
+import { msg, messageOfError, MessageError } from '../../sim/base/message.ts';
+import { faultsOf } from '../../sim/faults/registry.ts';
+import { layoutOf } from '../../sim/run/layout.ts';
+import { loadOwnScenarios } from './own_scenario.ts';
 
 /** What is wrong with a link or a form, in a sentence for people. */
-export class SpecError extends Error {
+export class SpecError extends MessageError {
   override readonly name = 'SpecError';
 }
 
 /** What the page offers. `detcd view ./my-system.ts` has the worker load a person's own scenario first. */
-export const stories = [...((globalThis as { ownScenarios?: Scenario[] }).ownScenarios ?? []), ...allStories];
+export const stories = [...loadOwnScenarios(), ...allStories];
 
 const durationMsMin = 1;
 
-/** The simulator's request for what a link or a branch says. Throws SpecError, or InterventionError for a list that can't be applied. */
+/** The simulator's request for what a link or a branch says. Throws SpecError, or UsageError for a list that can't be applied. */
 export function requestOf(spec: RunSpec): RunRequest {
   const { scenario: name, seed, options, interventions } = spec;
   const scenario = stories.find((each) => each.name === name) ?? findScenario(name);
   if (scenario === undefined) {
     const known = stories.map((each) => each.name).join(', ');
-    throw new SpecError([`there is no scenario "${name}"; there are these:`, known].join('\n'));
+    throw new SpecError(
+      msg('viewer/unknown-scenario', 'there is no scenario "{name}"; there are these:\n{known}', {
+        name,
+        known,
+      }),
+    );
   }
-  if (!/^\d{1,16}$/.test(seed)) throw new SpecError(`seed: expected a whole number, got "${seed}"`);
+  if (!/^\d{1,16}$/.test(seed))
+    throw new SpecError(msg('viewer/invalid-seed', 'seed: expected a whole number, got "{seed}"', { seed }));
   const bugs = (options.bugs ?? []).map((bug) => {
-    if (isBugId(bug)) return bug;
-    throw new SpecError(`there is no planted bug "${bug}"`);
+    if (Object.values(scenario.machines).some((service) => service.bugs?.includes(bug))) return bug;
+    throw new SpecError(msg('viewer/unknown-bug', 'there is no planted bug "{bug}"', { bug }));
   });
-  checkRange(options, 'members', 1, membersMax);
-  checkRange(options, 'clients', 1, clientsMax);
+  checkRange(options, 'members', 1, machinesMax);
+  checkRange(options, 'clients', Math.min(1, scenario.clients), clientsMax);
   checkRange(options, 'durationMs', durationMsMin, durationMsMax);
   const { members, clients, durationMs, load, knobs } = options;
-  const sizes = sizesOf({ scenario, members, clients });
+  const { lanes } = layoutOf(scenario, { members, clients });
   return {
     scenario,
     seed: String(Number(seed)),
@@ -62,7 +70,9 @@ export function requestOf(spec: RunSpec): RunRequest {
     ...(durationMs === undefined ? {} : { durationMs }),
     ...(load === undefined || load.length === 0 ? {} : { load: checkedLoad(load) }),
     ...(knobs === undefined ? {} : { knobs: checkedKnobs(knobs) }),
-    ...(interventions === undefined ? {} : { interventions: interventionsFrom(interventions, sizes) }),
+    ...(interventions === undefined
+      ? {}
+      : { interventions: faultsOf(scenario).parseSchedule(interventions, lanes) }),
   };
 }
 
@@ -74,7 +84,14 @@ function checkRange(
 ): void {
   const value = options[name];
   if (value === undefined || (Number.isInteger(value) && value >= low && value <= high)) return;
-  throw new SpecError(`${name}: expected a whole number from ${low} to ${high}, got ${value}`);
+  throw new SpecError(
+    msg('viewer/out-of-range', '{name}: expected a whole number from {low} to {high}, got {value}', {
+      name,
+      low,
+      high,
+      value,
+    }),
+  );
 }
 
 function checkedKnobs(knobs: Knobs): Knobs {
@@ -82,7 +99,7 @@ function checkedKnobs(knobs: Knobs): Knobs {
     checkKnobs(knobs);
     return knobs;
   } catch (error) {
-    throw new SpecError((error as Error).message);
+    throw new SpecError(messageOfError(error));
   }
 }
 
@@ -94,7 +111,12 @@ function checkedLoad(load: NonNullable<LiveOptions['load']>): NonNullable<LiveOp
       Array.isArray(operations) &&
       operations.every(({ first, last, atNs }) => whole(first) && whole(last) && whole(atNs)),
   );
-  if (!fits) throw new SpecError('load: expected a list of { client, operations: [{ first, last, atNs }] }');
+  if (!fits)
+    throw new SpecError(
+      msg('viewer/invalid-load', 'load: expected a list of {shape}', {
+        shape: '{ client, operations: [{ first, last, atNs }] }',
+      }),
+    );
   return load;
 }
 
@@ -134,17 +156,18 @@ export function nearestPassing(
 }
 
 /** What the page is told of a scenario. */
-export function entryOf(scenario: Scenario): CatalogueEntry {
-  const { name, sentence, members, clients, durationMs } = scenario;
-  const { spares, sparesTakeOver, links, member, windDownMs } = scenario;
-  const settings = { spares, sparesTakeOver, links, member, windDownMs };
+export function entryOf(scenario: CompleteScenario): CatalogueEntry {
+  const { name, description, clients, durationMs, links, windDownMs } = scenario;
+  const { primary, groups } = layoutOf(scenario);
+  const { service } = primary;
   return {
     name,
-    sentence,
-    members,
+    sentence: description,
+    members: primary.members.length,
     clients,
     durationMs,
-    settings: Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== undefined)),
+    settings: { ...(links && { links }), ...(windDownMs !== undefined && { windDownMs }) },
+    etcdOptions: groups.length === 1 && isEtcdService(service) ? { ...service.options } : null,
   };
 }
 

@@ -1,14 +1,14 @@
 /** Runs scenarios in the browser: the same code, so the same digests, as the command line. One worker has one live run at most. */
-import { runScenario } from '../../scenarios/any_run.ts';
+import { runScenario } from '../../sim/run/run.ts';
 import { unlisted } from '../../scenarios/catalogue.ts';
 import { encodeRunFile, type RunFile } from '../../sim/trace/codec.ts';
 import { buffersOf } from '../model/load_protocol.ts';
-import { reasonOf } from '../model/text.ts';
 import type { LiveState, RunRequest, WorkerMessage, WorkerRequest } from '../model/worker_protocol.ts';
 import { LiveSession } from './live_session.ts';
 import { MemberLooks } from './member_look.ts';
 import { entryOf, galleryForPage, nearestPassing, requestOf, stories } from './requests.ts';
 import { swarmReport } from './swarm_report.ts';
+import { msg, messageOfError, MessageError } from '../../sim/base/message.ts';
 
 /** Nobody waits longer for a run to compare with. */
 const nearestMsMax = 15_000;
@@ -27,7 +27,7 @@ scope.addEventListener('message', ({ data }: MessageEvent<WorkerRequest>) => {
     answer(data);
   } catch (error) {
     // A link is a person's input: what is wrong with it is said in a sentence.
-    post({ type: 'error', text: reasonOf(error) });
+    post({ type: 'error', error: messageOfError(error) });
   }
 });
 
@@ -52,7 +52,10 @@ function answer(request: WorkerRequest): void {
         (runs, of) => post({ type: 'progress', virtualMs: runs, durationMs: of, events: 0 }),
         () => performance.now() > endMs,
       );
-      if (found === null) throw new Error('no run that passes was found by leaving one thing out');
+      if (found === null)
+        throw new MessageError(
+          msg('viewer/no-passing-run', 'no run that passes was found by leaving one thing out'),
+        );
       const bytes = encodeRunFile(found.file);
       post({ type: 'nearest', bytes, without: found.without }, [bytes.buffer]);
       return;
@@ -90,7 +93,7 @@ function prepare(): void {
 }
 
 function opened(): LiveSession {
-  if (live === null) throw new Error('there is no live run');
+  if (live === null) throw new MessageError(msg('viewer/no-live-run', 'there is no live run'));
   return live;
 }
 

@@ -21,12 +21,11 @@ import {
   withoutPrefix,
 } from '../../store/v2/event.ts';
 import { formatTime } from '../../store/v2/json.ts';
-import { makeV2Request, readV2, type V2Request } from '../../store/v2/request.ts';
+import { makeV2Request, type V2Request } from '../../store/v2/request.ts';
 import { keysNamespace } from '../../store/v2/store.ts';
 import { cleanPath, rootPath } from '../../store/v2/tree.ts';
-import type { V2Watcher } from '../../store/v2/watchers.ts';
 import { reasonOf } from '../config/errors.ts';
-import type { ServedMember } from '../host/member_host.ts';
+import type { ServedMember, ServedV2Watcher } from '../host/member_host.ts';
 import { isSmallResponse } from '../host/responses.ts';
 import {
   answerJson,
@@ -143,9 +142,8 @@ class V2Keys {
   }
 
   private read(request: V2Call['request'], response: ServerResponse): void {
-    const { state, clock } = this.host;
-    if (state === null) throw new V2Error(V2Code.leaderElect, fromText(''), 0);
-    const found = readV2(state.v2, request, clock.wallNs());
+    const found = this.host.readV2(request);
+    if (found === null) throw new V2Error(V2Code.leaderElect, fromText(''), 0);
     if (found.kind === 'error') throw found.error;
     if (found.kind === 'event') this.answerEvent(found.event, false, response);
     else this.watch(found.watcher, response);
@@ -170,7 +168,7 @@ class V2Keys {
     writer.end();
   }
 
-  private watch(watcher: V2Watcher, response: ServerResponse): void {
+  private watch(watcher: ServedV2Watcher, response: ServerResponse): void {
     this.raftHeaders(response, watcher.startIndex);
     response.writeHead(200, { 'Content-Type': 'application/json' });
     response.flushHeaders();

@@ -10,7 +10,6 @@
  */
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
-import { errors } from '../../api/errors.ts';
 import type { Backend, ReadView } from '../../storage/backend/backend.ts';
 import {
   encodeMetaPage,
@@ -20,6 +19,11 @@ import {
   newestMeta,
 } from '../../storage/backend/page.ts';
 import { RequestFailure } from '../config/errors.ts';
+import { type ErrorResponse, errors } from '../../api/errors.ts';
+import { snapshotRpc } from '../../api/rpcs.ts';
+import type { ByteString } from '../../base/bytes.ts';
+import { checkRight } from '../../server/apply_auth.ts';
+import type { MemberState } from '../../server/state.ts';
 
 /** Enough for both metas, whatever the size of a page. */
 const headBytes = 2 * 65_536;
@@ -131,4 +135,15 @@ function lookInto(descriptor: number): Found {
   const head = new Uint8Array(headBytes);
   const count = readSync(descriptor, head, 0, headBytes, 0);
   return { inode: fstatSync(descriptor).ino, meta: newestMeta(head.subarray(0, count)) };
+}
+
+/** Returns the error if the owner of this token may not take a backup, or else null. */
+export function backupRefusal(
+  { auth }: MemberState,
+  token: ByteString | undefined,
+  nowNs: number,
+): ErrorResponse | null {
+  const info = auth.authInfo(token, nowNs);
+  const denied = info.kind === 'refused' ? info.error : checkRight(auth, info.value, snapshotRpc.needs);
+  return denied === null ? null : errors[denied];
 }

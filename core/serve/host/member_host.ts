@@ -12,14 +12,13 @@ import { getHeapStatistics } from 'node:v8';
 import { Counter, Histogram, type Registry } from 'prom-client';
 import { errors } from '../../api/errors.ts';
 import { isRaftRequest } from '../../api/raft_request.ts';
-import { type ClientRequest, type ClientResponse, snapshotRpc } from '../../api/rpcs.ts';
+import type { ClientRequest, ClientResponse } from '../../api/rpcs.ts';
 import type { WatchRequest } from '../../api/watch.ts';
 import type { ByteString } from '../../base/bytes.ts';
 import { requestId } from '../../base/ids.ts';
 import type { Clock, DiskErrorCode, Log, Random, StreamId } from '../../ports.ts';
 import { type Message, messageTypeName, type SnapMessage } from '../../raft/message.ts';
 import { ApplyError } from '../../server/apply.ts';
-import { checkRight } from '../../server/apply_auth.ts';
 import { answerBytes, isOfKeys } from '../../server/apply_kv.ts';
 import { dbPath } from '../../server/boot.ts';
 import type { MemberConfig } from '../../server/config.ts';
@@ -28,12 +27,13 @@ import type { MemberObserver, RecoveryFacts } from '../../server/observer.ts';
 import { MarkedSyncs, type PeerAnswer, Timer, type V2Answer } from '../../server/ports.ts';
 import type { MemberState } from '../../server/state.ts';
 import type { TokenProvider } from '../../store/auth/tokens.ts';
-import type { V2Request } from '../../store/v2/request.ts';
+import { type ReadV2, readV2, type V2Request } from '../../store/v2/request.ts';
+import type { V2Watcher } from '../../store/v2/watchers.ts';
 import { RequestFailure } from '../config/errors.ts';
 import { noteUnapplied } from '../config/member_config.ts';
 import type { Passwords } from '../security/passwords.ts';
 import { asMember, FewLines, placedReason, toStranger } from '../security/strangers.ts';
-import { Backup } from './backup.ts';
+import { Backup, backupRefusal } from './backup.ts';
 import { DirectoryDisk } from './disk.ts';
 import { NodeNetwork, type PeerTransport, type SnapshotReceipt, type WatchSink } from './network.ts';
 import { ResponseScheduler, UnreadResponses } from './responses.ts';
@@ -72,12 +72,9 @@ interface OpenedWatch {
   close(): void;
 }
 
-/** A member as its faces see it: on a real machine, or in a simulation. */
+/** A member, as its endpoints see it. */
 export interface ServedMember extends Pick<
   MemberHost,
-  | 'member'
-  | 'config'
-  | 'state'
   | 'figures'
   | 'scheduler'
   | 'unread'
@@ -88,9 +85,36 @@ export interface ServedMember extends Pick<
   | 'requestV2'
   | 'openWatch'
 > {
-  readonly clock: Clock;
+  readonly member: Pick<Member, 'leader' | 'role' | 'term' | 'commitIndex' | 'appliedIndex'>;
+  readonly config: Pick<MemberConfig, 'id' | 'name' | 'clusterId' | 'quotaBytes'> & {
+    readonly ids: Pick<MemberConfig['ids'], 'foreign'>;
+  };
+  readonly clock: Pick<Clock, 'wallNs'>;
+  /** Null while the member reads its disk. */
+  readonly state: ServedState | null;
+  /** Reads or watches the member's own v2 store. Null while it reads its disk. */
+  readV2(
+    request: V2Request,
+  ):
+    | Exclude<ReadV2, { kind: 'watcher' }>
+    | { readonly kind: 'watcher'; readonly watcher: ServedV2Watcher }
+    | null;
   backup(token: ByteString | undefined): Promise<Pick<Backup, 'sizeBytes' | 'read' | 'close'>>;
 }
+
+/** The state that health checks, metrics and the v2 API report. */
+export interface ServedState {
+  readonly membership: Pick<MemberState['membership'], 'version' | 'list' | 'removed' | 'get'>;
+  readonly alarms: { list(type: 'NONE'): readonly unknown[] };
+  readonly backend: Pick<MemberState['backend'], 'sizeBytes' | 'sizeInUseBytes' | 'openReaders'>;
+  readonly store: Pick<MemberState['store'], 'currentRevision' | 'compactRevision' | 'keyCount'>;
+  readonly watches: Pick<MemberState['watches'], 'syncedCount' | 'unsyncedCount' | 'victimCount'>;
+  readonly v2: Pick<MemberState['v2'], 'watcherCount' | 'statsJson'>;
+  readonly auth: Pick<MemberState['auth'], 'status'>;
+}
+
+/** A watch of the v2 store. */
+export type ServedV2Watcher = Pick<V2Watcher, 'startIndex' | 'onReady' | 'take' | 'isClosed' | 'remove'>;
 
 export class MemberHost {
   readonly scheduler = new ResponseScheduler();
@@ -289,6 +313,10 @@ export class MemberHost {
     });
   }
 
+  readV2(request: V2Request): ReadV2 | null {
+    return this.state === null ? null : readV2(this.state.v2, request, this.clock.wallNs());
+  }
+
   openWatch(sink: WatchSink, token: ByteString | undefined): OpenedWatch {
     const stream: StreamId = ++this.lastStream;
     const { network, member } = this;
@@ -310,7 +338,8 @@ export class MemberHost {
 
   /** A database file of the state as it is now. Rejects with RequestFailure if the owner of this token may not have it. */
   async backup(token: ByteString | undefined): Promise<Backup> {
-    await this.turn((state) => allowBackup(state, token, this.clock));
+    const refusal = await this.turn((state) => backupRefusal(state, token, this.clock.nowNs()));
+    if (refusal !== null) throw new RequestFailure(refusal);
     return Backup.open({
       path: join(this.parts.directory, dbPath),
       turn: (work) => this.turn(({ backend }) => work(backend)),
@@ -384,13 +413,6 @@ export class MemberHost {
       }),
     );
   }
-}
-
-/** Throws RequestFailure if the owner of this token may not have a backup. */
-export function allowBackup({ auth }: MemberState, token: ByteString | undefined, clock: Clock): void {
-  const info = auth.authInfo(token, clock.nowNs());
-  const denied = info.kind === 'refused' ? info.error : checkRight(auth, info.value, snapshotRpc.needs);
-  if (denied !== null) throw new RequestFailure(errors[denied]);
 }
 
 /** The longest that inputs are handled without letting anything else in: a tenth of a tick. */

@@ -12,8 +12,6 @@
  * has written has no seal, and is checked without it: see page_check.ts.
  */
 import {
-  crc32c,
-  crc32cOfZeros,
   readUint16,
   readUint32,
   readUint64,
@@ -21,6 +19,7 @@ import {
   writeUint32,
   writeUint64,
 } from '../../base/bytes.ts';
+import { crc32c, crc32cOfZeros } from '../../base/crc32c.ts';
 
 // --- page headers
 

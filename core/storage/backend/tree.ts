@@ -14,7 +14,6 @@
 import { assert, assertDefined } from '../../base/assert.ts';
 import {
   type ByteString,
-  crc32c,
   emptyBytes,
   fromBytes,
   readUint16,
@@ -24,6 +23,7 @@ import {
   writeUint32,
   writeUint64,
 } from '../../base/bytes.ts';
+import { crc32c } from '../../base/crc32c.ts';
 import type { BytesOnDemand } from '../../ports.ts';
 import { BackendError, PageFlag, pageHeaderBytes, seal, writePageHeader } from './page.ts';
 

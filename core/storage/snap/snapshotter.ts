@@ -9,7 +9,8 @@
  * A file that can't be trusted becomes `.broken`, and the next older one is tried.
  */
 import { assert } from '../../base/assert.ts';
-import { compareStrings, crc32c, emptyBytes, equalBytes, hexDigits } from '../../base/bytes.ts';
+import { compareStrings, emptyBytes, equalBytes, hexDigits } from '../../base/bytes.ts';
+import { crc32c } from '../../base/crc32c.ts';
 import type { NodeIdTable } from '../../base/ids.ts';
 import { ProtobufError, ProtobufReader, ProtobufWriter } from '../../base/protobuf.ts';
 import { snapshotFilesKept } from '../../limits.ts';

@@ -14,7 +14,8 @@
  * record that carries the chain over, then the log's metadata. Type, checksum and lengths are not covered themselves. So readers
  * take only the one form that a writer writes, and `replay.ts` checks which record may stand where.
  */
-import { copyBytes, crc32c, emptyBytes, equalBytes, hexDigits, writeUint64 } from '../../base/bytes.ts';
+import { copyBytes, emptyBytes, equalBytes, hexDigits, writeUint64 } from '../../base/bytes.ts';
+import { crc32c } from '../../base/crc32c.ts';
 import { type NodeIdTable, noNode } from '../../base/ids.ts';
 import { ProtobufError, ProtobufReader, ProtobufWriter } from '../../base/protobuf.ts';
 import { walFrameAlignmentBytes } from '../../limits.ts';

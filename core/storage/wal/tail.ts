@@ -15,7 +15,7 @@
  * acknowledged entries without a word. The tests are narrower than etcd's, which takes any chunk of zeros inside of the record
  * for a torn tail, and so some flipped bits.
  */
-import { crc32c } from '../../base/bytes.ts';
+import { crc32c } from '../../base/crc32c.ts';
 import { sectorBytes } from '../../limits.ts';
 import { frameLength, lengthFieldBytes, parseRecord, type SegmentReader } from './record.ts';
 

@@ -15,13 +15,8 @@ import { compactionHashesKept } from '../../limits.ts';
 import type { BatchTx, Reading } from '../../storage/backend/backend.ts';
 import { Buckets } from '../../storage/backend/bucket_names.ts';
 import { decodeKey, KvHasher, MvccError, notCompacted, parseRevisionKey, revisionKey } from './revision.ts';
-import {
-  type Compaction,
-  type CompactionProgress,
-  keeps,
-  type RevisionError,
-  type StoreState,
-} from './state.ts';
+import type { Compaction, CompactionProgress, RevisionError, StoreState } from './state.ts';
+import { keeps } from './key_index.ts';
 
 /**
  * Makes revisions below this one unreadable and plans the removal of what no read can reach. That is on its way to the disk when

@@ -27,15 +27,8 @@ import {
   type Revision,
   type RevisionRecord,
 } from './revision.ts';
-import {
-  addPut,
-  addTombstone,
-  type CompactionSite,
-  isLive,
-  type LeaseAttachments,
-  newStoreState,
-  type StoreState,
-} from './state.ts';
+import { type CompactionSite, type LeaseAttachments, newStoreState, type StoreState } from './state.ts';
+import { addPut, addTombstone, isLive } from './key_index.ts';
 
 /**
  * Builds the state from what a backend holds, in one pass over the revisions in order. A compaction that was requested and did not

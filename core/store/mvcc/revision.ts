@@ -14,7 +14,8 @@
  * so that the simulator can compare the members after every entry they apply.
  */
 import { AssertionError } from '../../base/assert.ts';
-import { type ByteString, crc32c, emptyByteString, fromBytes, toHex, toBytes } from '../../base/bytes.ts';
+import { type ByteString, emptyByteString, fromBytes, toHex, toBytes } from '../../base/bytes.ts';
+import { crc32c } from '../../base/crc32c.ts';
 import { ProtobufError, ProtobufReader, type ProtobufWriter } from '../../base/protobuf.ts';
 import { SortedMap } from '../../base/sorted_map.ts';
 import { Buckets } from '../../storage/backend/bucket_names.ts';

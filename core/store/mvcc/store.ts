@@ -45,15 +45,8 @@ import {
   tombstoneOf,
 } from './revision.ts';
 import {
-  addPut,
-  addTombstone,
   checkRevision,
   type CompactionSite,
-  findRevision,
-  type Generation,
-  generationsOf,
-  isLive,
-  type KeyIndex,
   type LeaseAttachments,
   noAttachments,
   type RangeOptions,
@@ -62,8 +55,17 @@ import {
   type ReadView,
   type RevisionError,
   type StoreState,
-  type TreeIndex,
 } from './state.ts';
+import {
+  addPut,
+  addTombstone,
+  findRevision,
+  type Generation,
+  generationsOf,
+  isLive,
+  type KeyIndex,
+  type TreeIndex,
+} from './key_index.ts';
 
 /** Gets the changes of one write transaction, in order. */
 type WriteListener = (revision: number, changes: readonly RevisionRecord[]) => void;

@@ -17,19 +17,15 @@ import {
   type SearchVerdict,
   spentText,
 } from './model.ts';
-import {
-  type Guarantee,
-  type HistoryCheck,
-  type HistoryViolation,
-  milliseconds,
-  plural,
-  type TimeText,
-} from './report.ts';
+import { type HistoryCheck, type TimeText, virtualTime } from './report.ts';
 import { judgeSequential, sequentialGuarantee } from './sequential.ts';
 import { judgeByModel } from './wing_gong_lowe.ts';
+import { msg, type StructuredMessage } from '../../base/message.ts';
+import { createViolation, type Property, type Violation } from '../../trace/violation.ts';
+import { counted, summaryOf, withRemark, withSuffix } from '../history/messages.ts';
 
 export const linearizabilityGuarantee = {
-  name: 'linearizability',
+  id: 'history/linearizability',
   guarantee:
     'Every operation on a key seems to happen at one moment between its call and its answer, and all answers fit the order of these moments (etcd: KV API guarantees, strict serializability).',
 } as const;
@@ -43,7 +39,7 @@ export interface CheckOptions extends Budget {
   /** How sentences tell times; milliseconds unless told. */
   readonly time?: TimeText;
   /** The promise as reports name it. */
-  readonly guarantee?: Guarantee;
+  readonly guarantee?: Property;
   /** An operation in the words of the history's own format, in place of the model's. */
   readonly describe?: Describe;
   /** Its times only say in which order each process did its own. */
@@ -53,7 +49,7 @@ export interface CheckOptions extends Budget {
 export interface LinearizabilityReport {
   readonly verdict: SearchVerdict;
   readonly checks: readonly HistoryCheck[];
-  readonly violations: readonly HistoryViolation[];
+  readonly violations: readonly Violation[];
   /** Per part, ids in an order that explains every answer; empty where none was found. */
   readonly linearizations: readonly { readonly key: string; readonly operations: readonly number[] }[];
   /** Of the first part without an order. */
@@ -79,7 +75,7 @@ function judgeInTime<State, Input, Output>(
   options: CheckOptions,
   hintsFor: (part: string) => Omit<ExplanationHints<Possible<State>, Input, Output>, 'time'>,
 ): LinearizabilityReport {
-  const { stepsMax, time = milliseconds, guarantee = linearizabilityGuarantee, describe } = options;
+  const { stepsMax, time = virtualTime, guarantee = linearizabilityGuarantee, describe } = options;
   const parts = [...partsOf(history, model)].map(([key, operations]): Part<Input, Output> => ({
     key,
     operations,
@@ -98,13 +94,22 @@ function judgeInTime<State, Input, Output>(
   }
   const verdict = illegal !== null ? 'violation' : open.length > 0 ? 'unknown' : 'linearizable';
   const count = parts.reduce((sum, { operations }) => sum + operations.length, 0);
+  const total = counted(count, 'operation');
   const size =
-    plural(count, 'operation') + (model.part === undefined ? '' : ` on ${plural(parts.length, 'key')}`);
+    model.part === undefined
+      ? total
+      : msg('history/operations-on-keys', '{operations} on {keys}', {
+          operations: total,
+          keys: counted(parts.length, 'key'),
+        });
   const names = open.map(({ key }) => key).join(', ');
   const check: HistoryCheck = {
     ...guarantee,
     status: verdict === 'linearizable' ? 'passed' : verdict === 'violation' ? 'violated' : 'unknown',
-    detail: open.length === 0 ? size : `${size}; ${spentText(options)}${names === '' ? '' : `: ${names}`}`,
+    detail:
+      open.length === 0
+        ? size
+        : withRemark(size, withSuffix(spentText(options), names === '' ? '' : `: ${names}`)),
   };
   return {
     verdict,
@@ -124,7 +129,7 @@ function judgeByProcess<State, Input, Output>(
   model: Model<State, Input, Output>,
   options: CheckOptions,
 ): LinearizabilityReport {
-  const { describe, time = milliseconds } = options;
+  const { describe, time = virtualTime } = options;
   const { verdict, order, violations } = judgeSequential(
     history,
     describe === undefined ? model : { ...model, describe },
@@ -132,14 +137,14 @@ function judgeByProcess<State, Input, Output>(
     time,
   );
   const status = ({ linearizable: 'passed', violation: 'violated', unknown: 'unknown' } as const)[verdict];
-  const size = plural([...partsOf(history, model).values()].flat().length, 'operation');
-  const detail = verdict === 'unknown' ? `${size}; ${spentText(options)}` : size;
+  const size = counted([...partsOf(history, model).values()].flat().length, 'operation');
+  const detail = verdict === 'unknown' ? withRemark(size, spentText(options)) : size;
   const checks = [{ ...sequentialGuarantee, status, detail }];
   return { verdict, checks, violations, linearizations: [{ key: '', operations: order }], explanations: [] };
 }
 
 /** A violation that may rest on something that nobody was told. */
-export function undecided(report: LinearizabilityReport, why: string): LinearizabilityReport {
+export function undecided(report: LinearizabilityReport, why: StructuredMessage): LinearizabilityReport {
   const checks = report.checks.map((check) => ({ ...check, status: 'unknown' as const, detail: why }));
   return { ...report, verdict: 'unknown', checks, violations: [] };
 }
@@ -192,10 +197,11 @@ function judgeParts<Input, Output>(
   return null;
 }
 
-function violationOf(
-  { name }: Guarantee,
-  { culprit, atNs, sentence, lines, contradiction, possible }: Explanation,
-): HistoryViolation {
+function violationOf(property: Property, explanation: Explanation): Violation {
+  const { culprit, atNs, details, contradiction, possible } = explanation;
   const others = [...contradiction, ...possible].filter((id) => id !== culprit);
-  return { check: name, atNs, sentence, lines, operations: [culprit, ...others], events: [] };
+  return createViolation(property.id, summaryOf(explanation), atNs, {
+    details,
+    operations: [culprit, ...others],
+  });
 }

@@ -15,16 +15,17 @@
  */
 import type { Operation } from '../history/operation.ts';
 import { type FullModel, impossible, isOpen, type Partition } from './model.ts';
-import { plural, spanText, type TimeText } from './report.ts';
+import { spanText, type TimeText } from './report.ts';
+import { type MessageField, msg, type StructuredMessage } from '../../base/message.ts';
+import { counted, indented, summaryOf } from '../history/messages.ts';
 
 /** Why a part of a history is not linearizable: sentences for people, ids for the page. Operations go by their ids. */
-export interface Explanation {
+export interface Explanation extends StructuredMessage {
   readonly key: string;
   /** The operation that can't be placed, and when it returned. */
   readonly culprit: number;
   readonly atNs: number;
-  readonly sentence: string;
-  readonly lines: readonly string[];
+  readonly details: readonly StructuredMessage[];
   /** An order of the longest explainable prefix, by time of return. Pending and unknown ones only where needed. */
   readonly prefix: readonly number[];
   /** These contradict each other whatever the others did; the culprit comes last. */
@@ -69,16 +70,19 @@ export function explain<State, Input, Output>(
     contradiction: held,
     wording,
   };
-  const sentence =
+  const summary =
     hints.headline?.(context) ??
-    `${wording.withTimes(culprit)}, has no place in any order of the operations${onKey(key)}`;
+    msg('history/no-valid-position', '{operation}, has no place in any order of the operations{onKey}', {
+      operation: wording.withTimes(culprit),
+      onKey: onKey(key),
+    });
   const orders = possible.length > 0 ? null : countOrders(model, [...isHeld]);
   return {
     key,
     culprit: culprit.id,
     atNs: culprit.returnNs ?? culprit.callNs,
-    sentence,
-    lines: [
+    ...summary,
+    details: [
       ...contradictionLines(wording, key, prefix.explained, held, possible, smallest),
       ...(held.length > 1 ? positionLines(positions, orders) : []),
     ],
@@ -117,39 +121,65 @@ function contradictionLines<State, Input, Output>(
   held: readonly Operation<Input, Output>[],
   possible: readonly Operation<Input, Output>[],
   smallest: boolean,
-): string[] {
+): StructuredMessage[] {
   const culprit = held.at(-1);
-  const line = (operation: Operation<Input, Output>): string => `  ${wording.withTimes(operation)}`;
+  const line = (operation: Operation<Input, Output>): StructuredMessage =>
+    indented(wording.withTimes(operation));
   const title =
     held.length === 1
-      ? 'It contradicts all the others, wherever they are put:'
-      : `${smallest ? 'The smallest contradiction has' : 'A contradiction has'} ${plural(held.length, 'operation')}:`;
+      ? msg('history/contradicts-all', 'It contradicts all the others, wherever they are put:')
+      : msg('history/contradiction-size', '{heading} {operations}:', {
+          heading: smallest
+            ? msg('history/smallest-contradiction', 'The smallest contradiction has')
+            : msg('history/contradiction', 'A contradiction has'),
+          operations: counted(held.length, 'operation'),
+        });
   const lines = [
     prefixLine(key, explained),
     title,
-    ...inOrderOfCalls(held).map((each) => `${line(each)}${each === culprit ? '  <- has no place' : ''}`),
+    ...inOrderOfCalls(held).map((each) =>
+      each === culprit
+        ? msg('history/culprit-line', '{line}  <- has no place', { line: line(each) })
+        : line(each),
+    ),
   ];
   if (possible.length === 0) return lines;
   const left = possible.length - possibleLinesMax;
   return [
     ...lines,
-    'Others wrote one of these values. Wherever they go after their calls, or if they had no effect, it does not help:',
+    msg(
+      'history/other-writers',
+      'Others wrote one of these values. Wherever they go after their calls, or if they had no effect, it does not help:',
+    ),
     ...inOrderOfCalls(possible).slice(0, possibleLinesMax).map(line),
-    ...(left > 0 ? [`  and ${plural(left, 'other')}`] : []),
+    ...(left > 0
+      ? [msg('history/more-operations', '  and {others}', { others: counted(left, 'other') })]
+      : []),
   ];
 }
 
 /** Where there is but one object it has no name. */
-function onKey(key: string): string {
-  return key === '' ? '' : ` on ${key}`;
+function onKey(key: string): MessageField {
+  return key === '' ? '' : msg('history/on-key', ' on {key}', { key });
 }
 
-function prefixLine(key: string, explained: number | null): string {
+function prefixLine(key: string, explained: number | null): StructuredMessage {
   if (explained === null)
-    return `Not all operations${onKey(key)} can be put in an order that explains every answer.`;
-  if (explained === 0) return `It was the first operation${onKey(key)} to return.`;
-  const first = explained === 1 ? 'operation' : plural(explained, 'operation');
-  return `The first ${first}${onKey(key)} to return can be put in an order that explains every answer; the next one can't be added.`;
+    return msg(
+      'history/no-order',
+      'Not all operations{onKey} can be put in an order that explains every answer.',
+      { onKey: onKey(key) },
+    );
+  if (explained === 0)
+    return msg('history/first-to-return', 'It was the first operation{onKey} to return.', {
+      onKey: onKey(key),
+    });
+  const first = explained === 1 ? msg('unit/operation', 'operation') : counted(explained, 'operation');
+  return msg(
+    'history/valid-prefix',
+    "The first {operations}{onKey} to return can be put in an order that explains every answer; the next one can't be added.",
+    { operations: first, onKey: onKey(key) },
+  );
 }
 
 function inOrderOfCalls<Input, Output>(
@@ -158,12 +188,14 @@ function inOrderOfCalls<Input, Output>(
   return [...operations].sort((a, b) => a.callNs - b.callNs || a.callSequence - b.callSequence);
 }
 
-function positionLines(positions: readonly ExcludedPosition[], orders: number | null): string[] {
+function positionLines(positions: readonly ExcludedPosition[], orders: number | null): StructuredMessage[] {
   if (positions.length === 0) return [];
-  const several = 'The others have several possible orders. In one of them:';
+  const several = msg('history/several-orders', 'The others have several possible orders. In one of them:');
   return [
-    orders === 1 ? 'Where could it go?' : `Where could it go? ${several}`,
-    ...positions.map(({ sentence }) => `  ${sentence}`),
+    orders === 1
+      ? msg('history/positions', 'Where could it go?')
+      : msg('history/positions-with-note', 'Where could it go? {note}', { note: several }),
+    ...positions.map((position) => indented(summaryOf(position))),
   ];
 }
 
@@ -197,7 +229,7 @@ export interface ExplanationHints<State, Input, Output> {
   readonly time: TimeText;
   readonly refused?: readonly Operation<Input, Output>[];
   /** Says the violation in one sentence, or null if it can't. */
-  readonly headline?: (context: HeadlineContext<State, Input, Output>) => string | null;
+  readonly headline?: (context: HeadlineContext<State, Input, Output>) => StructuredMessage | null;
   /** Whether an open operation could explain what one of the others found. */
   readonly couldExplain?: (
     open: Operation<Input, Output>,
@@ -356,14 +388,13 @@ function smallestSubHistory<State, Input, Output>(
 }
 
 /** A place in an order of other operations where the culprit can't go, and what keeps it out. */
-interface ExcludedPosition {
+interface ExcludedPosition extends StructuredMessage {
   /** Ids of the operations before and after the place; null at the ends. */
   readonly after: number | null;
   readonly before: number | null;
   readonly by: 'real time' | 'state';
   /** The operation that the culprit clashes with: it had returned before, or it finds another state then. */
   readonly clash: number | null;
-  readonly sentence: string;
 }
 
 const positionLinesMax = 12;
@@ -384,7 +415,15 @@ function excludedPositions<State, Input, Output>(
       before: barrier.id,
       by: 'real time',
       clash: barrier.id,
-      sentence: `Before ${wording.name(barrier)}? No: that had returned at ${wording.returned(barrier)}, and this one began at ${wording.called(culprit)}.`,
+      ...msg(
+        'history/position-before',
+        'Before {barrier}? No: that had returned at {returnTime}, and this one began at {callTime}.',
+        {
+          barrier: wording.name(barrier),
+          returnTime: wording.returned(barrier),
+          callTime: wording.called(culprit),
+        },
+      ),
     });
   }
   let state = model.initial;
@@ -392,14 +431,17 @@ function excludedPositions<State, Input, Output>(
     const previous = order[at - 1];
     if (previous !== undefined) state = stepOf(model, state, previous) as State;
     if (at < earliest) continue;
-    const place = previous === undefined ? 'At the very beginning' : `Right after ${wording.name(previous)}`;
+    const place =
+      previous === undefined
+        ? msg('history/position-first', 'At the very beginning')
+        : msg('history/position-after', 'Right after {previous}', { previous: wording.name(previous) });
     const { clash, reason } = clashAt(model, wording, state, order.slice(at), culprit);
     positions.push({
       after: previous?.id ?? null,
       before: order[at]?.id ?? null,
       by: 'state',
       clash,
-      sentence: `${place}? No: ${reason}.`,
+      ...msg('history/position-excluded', '{place}? No: {reason}.', { place, reason }),
     });
   }
   return positions;
@@ -419,21 +461,32 @@ function clashAt<State, Input, Output>(
   state: State,
   rest: readonly Operation<Input, Output>[],
   culprit: Operation<Input, Output>,
-): { clash: number | null; reason: string } {
+): { clash: number | null; reason: StructuredMessage } {
   const fitted = stepOf(model, state, culprit);
-  if (fitted === impossible) return { clash: null, reason: `${wording.state(state)} then` };
+  if (fitted === impossible)
+    return {
+      clash: null,
+      reason: msg('history/state-mismatch', '{state} then', { state: wording.state(state) }),
+    };
   let next: State = fitted as State;
   for (const later of rest) {
     const stepped: State | typeof impossible = stepOf(model, next, later);
     if (stepped === impossible) {
       return {
         clash: later.id,
-        reason: `it fits there, but for ${wording.name(later)}, which comes later, ${wording.state(next)} then`,
+        reason: msg(
+          'history/later-state-mismatch',
+          'it fits there, but for {later}, which comes later, {state} then',
+          { later: wording.name(later), state: wording.state(next) },
+        ),
       };
     }
     next = stepped as State;
   }
-  return { clash: null, reason: 'it fits there, but others that must come before it do not' };
+  return {
+    clash: null,
+    reason: msg('history/predecessors-mismatch', 'it fits there, but others that must come before it do not'),
+  };
 }
 
 const ordersMax = 1000;
@@ -474,35 +527,54 @@ export class Wording<State, Input, Output> {
   }
 
   /** `get(x) = "2" by client 3` */
-  name({ input, outcome, process, client }: Operation<Input, Output>): string {
+  name({ input, outcome, process, client }: Operation<Input, Output>): StructuredMessage {
     const said = this.model.describe(input, outcome.status === 'ok' ? outcome.output : undefined);
-    return `${said} by ${client ?? `client ${process}`}`;
+    return msg('history/operation', '{call} by {client}', {
+      call: said,
+      client: client ?? msg('history/client', 'client {process}', { process }),
+    });
   }
 
-  state(state: State): string {
+  state(state: State): MessageField {
     return this.model.describeState(state);
   }
 
   /** `get(x) = "2" by client 3, from 300 ms to 310 ms` */
-  withTimes(operation: Operation<Input, Output>): string {
+  withTimes(operation: Operation<Input, Output>): StructuredMessage {
     const { callNs, returnNs, outcome } = operation;
     const name = this.name(operation);
-    const from = `${name}, from ${this.time(callNs)}`;
-    if (outcome.status === 'fail') return `${from}, refused without effect`;
-    if (isOpen(operation)) return `${from}, outcome unknown: it may have taken effect at any time after that`;
-    return returnNs === null ? from : `${name}, ${spanText(this.time, callNs, returnNs)}`;
+    const from = msg('history/operation-start', '{operation}, from {time}', {
+      operation: name,
+      time: this.time(callNs),
+    });
+    if (outcome.status === 'fail')
+      return msg('history/operation-failed', '{operation}, refused without effect', { operation: from });
+    if (isOpen(operation))
+      return msg(
+        'history/operation-unknown',
+        '{operation}, outcome unknown: it may have taken effect at any time after that',
+        { operation: from },
+      );
+    return returnNs === null
+      ? from
+      : msg('history/operation-interval', '{operation}, {interval}', {
+          operation: name,
+          interval: spanText(this.time, callNs, returnNs),
+        });
   }
 
   /** `from 300 ms to 310 ms` */
-  span({ callNs, returnNs }: Operation<Input, Output>): string {
-    return returnNs === null ? `from ${this.time(callNs)} on` : spanText(this.time, callNs, returnNs);
+  span({ callNs, returnNs }: Operation<Input, Output>): StructuredMessage {
+    return returnNs === null
+      ? msg('history/open-interval', 'from {time} on', { time: this.time(callNs) })
+      : spanText(this.time, callNs, returnNs);
   }
 
-  called({ callNs }: Operation<Input, Output>): string {
+  called({ callNs }: Operation<Input, Output>): StructuredMessage {
     return this.time(callNs);
   }
 
-  returned({ returnNs }: Operation<Input, Output>): string {
-    return returnNs === null ? 'an unknown time' : this.time(returnNs);
+  returned({ returnNs }: Operation<Input, Output>): StructuredMessage {
+    return returnNs === null ? msg('history/unknown-time', 'an unknown time') : this.time(returnNs);
   }
 }

@@ -31,8 +31,11 @@ import {
 } from './model.ts';
 import { Condition, noValue, type Register, RegisterTable } from './register.ts';
 import { judgeRegister } from './register_search.ts';
-import { type HistoryCheck, type HistoryViolation, milliseconds, plural, type TimeText } from './report.ts';
+import { type HistoryCheck, type TimeText, virtualTime } from './report.ts';
 import { judgeUniqueWrites } from './unique_writes.ts';
+import { type MessageField, msg, type StructuredMessage } from '../../base/message.ts';
+import type { Violation } from '../../trace/violation.ts';
+import { counted, indented, withSuffix } from '../history/messages.ts';
 
 export interface KeyOptions extends CheckOptions {
   /** Revisions are those of each key by itself, not of the whole store. */
@@ -59,7 +62,9 @@ export function checkLinearizability(
   const revisionCheck: HistoryCheck = {
     ...revisionGuarantee,
     status: revisions.violations.length > 0 ? 'violated' : 'passed',
-    detail: `${plural(revisions.looked, 'revision')} seen`,
+    detail: msg('history/revisions-seen', '{revisions} seen', {
+      revisions: counted(revisions.looked, 'revision'),
+    }),
   };
   return {
     ...judged,
@@ -103,7 +108,10 @@ function passed(
   count: number,
   { guarantee = linearizabilityGuarantee }: CheckOptions,
 ): LinearizabilityReport {
-  const detail = `${plural(count, 'operation')} on ${plural(linearizations.length, 'key')}`;
+  const detail = msg('history/operations-on-keys', '{operations} on {keys}', {
+    operations: counted(count, 'operation'),
+    keys: counted(linearizations.length, 'key'),
+  });
   const checks = [{ ...guarantee, status: 'passed', detail } as const];
   return { verdict: 'linearizable', checks, violations: [], linearizations, explanations: [] };
 }
@@ -290,7 +298,10 @@ function kvModel(tracksRevisions: boolean): Model<KeyState, KvInput, KvOutput> {
     writes: kvWrites,
     describe: (input, output) =>
       describeKvInput(input) + (output === undefined ? '' : describeKvOutput(output)),
-    describeState: ({ value }) => (value === null ? 'the key is absent' : `the value is ${quote(value)}`),
+    describeState: ({ value }) =>
+      value === null
+        ? msg('state/key-absent', 'the key is absent')
+        : msg('state/value', 'the value is {value}', { value: quote(value) }),
   };
 }
 
@@ -437,18 +448,20 @@ function couldExplain(open: KvOperation, held: readonly KvOperation[]): boolean 
 }
 
 /** One sentence for the usual violations of a key; null if it takes more than a sentence. */
-function kvHeadline(context: Context): string | null {
+function kvHeadline(context: Context): StructuredMessage | null {
   const seen = found(context.culprit);
   if (seen === null) return null;
   return seen.equal ? foundWrongly(context, seen.value) : missedWrongly(context, seen.value);
 }
 
-function wrote(value: string | null, key: string): string {
-  return value === null ? `deleted ${key}` : `wrote ${quote(value)}`;
+function wrote(value: string | null, key: string): StructuredMessage {
+  return value === null
+    ? msg('history/deleted-key', 'deleted {key}', { key })
+    : msg('history/wrote-value', 'wrote {value}', { value: quote(value) });
 }
 
 /** The culprit found a value that was not there. */
-function foundWrongly(context: Context, value: string | null): string | null {
+function foundWrongly(context: Context, value: string | null): StructuredMessage | null {
   const { culprit, wording, operations } = context;
   const { key } = culprit.input;
   const writers = operations.filter((operation) => operation !== culprit && valueSet(operation) === value);
@@ -471,10 +484,25 @@ function foundWrongly(context: Context, value: string | null): string | null {
     context.contradiction.filter(overwrote).sort(compareReturns).at(-1) ??
     operations.filter(overwrote).sort(compareReturns).at(-1);
   if (overwritten === undefined) return null;
-  const when = writers.length > possible.length ? 'in between' : 'afterwards';
+  const when =
+    writers.length > possible.length
+      ? msg('history/in-between', 'in between')
+      : msg('history/afterwards', 'afterwards');
   const last =
-    possible.length > 0 ? `nothing ${wrote(value, key)} ${when}` : `nothing had ever deleted ${key}`;
-  return `${wording.name(culprit)} began at ${wording.called(culprit)}, after ${wording.name(overwritten)} had returned at ${wording.returned(overwritten)}; ${last}`;
+    possible.length > 0
+      ? msg('history/no-write', 'nothing {write} {when}', { write: wrote(value, key), when })
+      : msg('history/never-deleted', 'nothing had ever deleted {key}', { key });
+  return msg(
+    'history/stale-read',
+    '{operation} began at {callTime}, after {overwritten} had returned at {returnTime}; {reason}',
+    {
+      operation: wording.name(culprit),
+      callTime: wording.called(culprit),
+      overwritten: wording.name(overwritten),
+      returnTime: wording.returned(overwritten),
+      reason: last,
+    },
+  );
 }
 
 /** The value after the operation, if its answer tells; undefined otherwise. */
@@ -489,17 +517,34 @@ function neverWritten(
   { culprit, wording, refused }: Context,
   value: string,
   later: readonly KvOperation[],
-): string {
+): StructuredMessage {
   const name = wording.name(culprit);
   const [first] = later;
   if (first !== undefined) {
-    return `${name} had returned at ${wording.returned(culprit)}, before ${wording.name(first)} began at ${wording.called(first)}; nothing else wrote ${quote(value)}`;
+    return msg(
+      'history/future-read',
+      '{operation} had returned at {returnTime}, before {writer} began at {callTime}; nothing else wrote {value}',
+      {
+        operation: name,
+        returnTime: wording.returned(culprit),
+        writer: wording.name(first),
+        callTime: wording.called(first),
+        value: quote(value),
+      },
+    );
   }
   const failed = refused.find((operation) => valueSet(operation) === value);
   if (failed !== undefined) {
-    return `${name}, but the only operation to write ${quote(value)}, ${wording.name(failed)}, had been refused without effect`;
+    return msg(
+      'history/read-of-failed-write',
+      '{operation}, but the only operation to write {value}, {writer}, had been refused without effect',
+      { operation: name, value: quote(value), writer: wording.name(failed) },
+    );
   }
-  return `${name}, ${wording.span(culprit)}, found a value that nothing ever wrote`;
+  return msg('history/unwritten-value', '{operation}, {interval}, found a value that nothing ever wrote', {
+    operation: name,
+    interval: wording.span(culprit),
+  });
 }
 
 /** An operation by whose return the writer had certainly taken effect: itself, or one that saw what only it wrote. */
@@ -520,26 +565,49 @@ function proofOfEffect(
 }
 
 /** The culprit found another value than the one that was there all the time. */
-function missedWrongly({ culprit, wording, operations }: Context, value: string | null): string | null {
+function missedWrongly(
+  { culprit, wording, operations }: Context,
+  value: string | null,
+): StructuredMessage | null {
   const { key } = culprit.input;
   const changes = operations.filter((other) => {
     const set = valueSet(other);
     return other !== culprit && set !== undefined && !precedes(culprit, other);
   });
   const others = changes.filter((other) => valueSet(other) !== value);
-  const name = `${wording.name(culprit)}, ${wording.span(culprit)}`;
-  if (value === null && others.length === 0) return `${name}: but nothing had written ${key} before`;
+  const name = msg('history/operation-interval', '{operation}, {interval}', {
+    operation: wording.name(culprit),
+    interval: wording.span(culprit),
+  });
+  if (value === null && others.length === 0)
+    return msg('history/unwritten-key', '{operation}: but nothing had written {key} before', {
+      operation: name,
+      key,
+    });
   const settled = changes
     .filter((other) => !others.includes(other) && !isOpen(other) && precedes(other, culprit))
     .filter((other) => others.every((before) => precedes(before, other)))
     .sort(compareReturns)[0];
   if (settled === undefined) return null;
-  const state = value === null ? `${key} was absent` : `${key} was ${quote(value)}`;
-  return `${name}: but ${state} since ${wording.name(settled)} had returned at ${wording.returned(settled)}, and nothing changed it until ${wording.returned(culprit)}`;
+  const state =
+    value === null
+      ? msg('history/key-was-absent', '{key} was absent', { key })
+      : msg('history/key-had-value', '{key} was {value}', { key, value: quote(value) });
+  return msg(
+    'history/missed-value',
+    '{operation}: but {state} since {writer} had returned at {returnTime}, and nothing changed it until {otherReturnTime}',
+    {
+      operation: name,
+      state,
+      writer: wording.name(settled),
+      returnTime: wording.returned(settled),
+      otherReturnTime: wording.returned(culprit),
+    },
+  );
 }
 
 const revisionGuarantee = {
-  name: 'revisions',
+  id: 'history/revisions',
   guarantee:
     'Every write gets a revision of its own, revisions grow in real time across all keys, and a read names the revision that wrote its value (etcd: KV API, revisions).',
 } as const;
@@ -556,8 +624,8 @@ interface Answered {
 /** Checks what answers say about revisions; those without say nothing. Linear in the history. */
 function checkRevisions(
   history: readonly KvOperation[],
-  { time = milliseconds, hasVersions = false }: KeyOptions,
-): { readonly looked: number; readonly violations: readonly HistoryViolation[] } {
+  { time = virtualTime, hasVersions = false }: KeyOptions,
+): { readonly looked: number; readonly violations: readonly Violation[] } {
   const parts = hasVersions ? [...partsOf(history, { part: ({ key }: KvInput) => key }).values()] : [history];
   const checks = parts.map((part) => new RevisionCheck(part, time));
   for (const check of checks) check.run(hasVersions);
@@ -568,7 +636,7 @@ function checkRevisions(
 }
 
 class RevisionCheck {
-  readonly violations: HistoryViolation[] = [];
+  readonly violations: Violation[] = [];
   looked = 0;
   private readonly history: readonly KvOperation[];
   private readonly wording: Wording<Possible<KeyState>, KvInput, KvOutput>;
@@ -597,24 +665,32 @@ class RevisionCheck {
       if (event >= 0 && valueSet(operation) !== undefined) writes++;
       const version = event < 0 ? (answerOf(operation)?.revision ?? 0) : 0;
       if (version <= writes) continue;
-      const asked = `only ${plural(writes, 'write')} can have been done by then`;
+      const asked = msg('history/possible-writes', 'only {writes} can have been done by then', {
+        writes: counted(writes, 'write'),
+      });
       return this.violate(
-        `${this.wording.name(operation)} was told version ${version}, but ${asked}`,
+        msg('history/version-too-high', '{operation} was told version {version}, but {reason}', {
+          operation: this.wording.name(operation),
+          version,
+          reason: asked,
+        }),
         operation,
         [],
       );
     }
   }
 
-  private violate(sentence: string, first: KvOperation, others: readonly KvOperation[]): void {
+  private violate(summary: StructuredMessage, first: KvOperation, others: readonly KvOperation[]): void {
     const operations = [first, ...others];
     this.violations.push({
-      check: revisionGuarantee.name,
+      id: revisionGuarantee.id,
       atNs: first.returnNs ?? first.callNs,
-      sentence,
-      lines: operations.map((operation) => `  ${this.wording.withTimes(operation)}${answerText(operation)}`),
+      ...summary,
+      details: operations.map((operation) =>
+        indented(withSuffix(this.wording.withTimes(operation), answerText(operation))),
+      ),
       operations: operations.map(({ id }) => id),
-      events: [],
+      evidence: [],
     });
   }
 
@@ -626,8 +702,18 @@ class RevisionCheck {
       const other = this.writeAt.get(revision);
       this.writeAt.set(revision, other ?? operation);
       if (other === undefined) continue;
-      const both = `${this.wording.name(other)} and ${this.wording.name(operation)}`;
-      this.violate(`${both} both got revision ${revision}`, operation, [other]);
+      const both = msg('history/pair', '{first} and {second}', {
+        first: this.wording.name(other),
+        second: this.wording.name(operation),
+      });
+      this.violate(
+        msg('history/duplicate-revision', '{operations} both got revision {revision}', {
+          operations: both,
+          revision,
+        }),
+        operation,
+        [other],
+      );
     }
   }
 
@@ -651,7 +737,18 @@ class RevisionCheck {
         (revision < before.revision || (revision === before.revision && isWrite(answered)))
       ) {
         this.violate(
-          `${wording.name(operation)} was answered at revision ${revision} although it began at ${wording.called(operation)}, after ${wording.name(before.operation)} had returned revision ${before.revision} at ${wording.returned(before.operation)}`,
+          msg(
+            'history/revision-regressed',
+            '{operation} was answered at revision {revision} although it began at {callTime}, after {earlier} had returned revision {earlierRevision} at {returnTime}',
+            {
+              operation: wording.name(operation),
+              revision,
+              callTime: wording.called(operation),
+              earlier: wording.name(before.operation),
+              earlierRevision: before.revision,
+              returnTime: wording.returned(before.operation),
+            },
+          ),
           operation,
           [before.operation],
         );
@@ -669,10 +766,24 @@ class RevisionCheck {
       if (value === null || modRevision === undefined || modRevision === 0) continue;
       const writer = this.writeAt.get(modRevision);
       if (revision !== undefined && modRevision > revision) {
-        this.violate(`${this.says(operation)}, but the store was at revision ${revision}`, operation, []);
+        this.violate(
+          msg('history/future-mod-revision', '{claim}, but the store was at revision {revision}', {
+            claim: this.says(operation),
+            revision,
+          }),
+          operation,
+          [],
+        );
       } else if (writer !== undefined && (writer.input.key !== input.key || valueSet(writer) !== value)) {
         const other = this.wording.name(writer);
-        this.violate(`${this.says(operation)}, but that is the revision of ${other}`, operation, [writer]);
+        this.violate(
+          msg('history/foreign-mod-revision', '{claim}, but that is the revision of {other}', {
+            claim: this.says(operation),
+            other,
+          }),
+          operation,
+          [writer],
+        );
       } else {
         this.onlyWriter(operation, writers.get(pairOf(input.key, value)) ?? [], modRevision);
         this.sameRevision(operation, modRevision);
@@ -681,10 +792,13 @@ class RevisionCheck {
   }
 
   /** The start of a sentence about a read. */
-  private says(read: KvOperation): string {
+  private says(read: KvOperation): StructuredMessage {
     const output = read.outcome.status === 'ok' ? read.outcome.output : null;
     const revision = output?.kind === 'get' ? output.modRevision : null;
-    return `${this.wording.name(read)} says that revision ${revision} wrote it`;
+    return msg('history/mod-revision-claim', '{read} says that revision {revision} wrote it', {
+      read: this.wording.name(read),
+      revision: revision ?? null,
+    });
   }
 
   /** If only one operation can have written the value and it said its revision, that is the one to read. */
@@ -693,8 +807,18 @@ class RevisionCheck {
     if (writer === undefined || writers.length > 1) return;
     const own = answerOf(writer)?.revision;
     if (own === undefined || own === modRevision) return;
-    const only = `${this.wording.name(writer)}, the only one to write it`;
-    this.violate(`${this.says(read)}, but ${only}, got revision ${own}`, read, [writer]);
+    const only = msg('history/only-writer', '{writer}, the only one to write it', {
+      writer: this.wording.name(writer),
+    });
+    this.violate(
+      msg('history/wrong-mod-revision', '{claim}, but {writer}, got revision {revision}', {
+        claim: this.says(read),
+        writer: only,
+        revision: own,
+      }),
+      read,
+      [writer],
+    );
   }
 
   /** A mod revision names one pair for ever. */
@@ -705,8 +829,19 @@ class RevisionCheck {
       return;
     }
     if (showSamePair(other, read)) return;
-    const both = `${this.wording.name(other)} and ${this.wording.name(read)}`;
-    this.violate(`${both} both name revision ${modRevision}, but don't show the same pair`, read, [other]);
+    const both = msg('history/pair', '{first} and {second}', {
+      first: this.wording.name(other),
+      second: this.wording.name(read),
+    });
+    this.violate(
+      msg(
+        'history/inconsistent-mod-revision',
+        "{operations} both name revision {modRevision}, but don't show the same pair",
+        { operations: both, modRevision },
+      ),
+      read,
+      [other],
+    );
   }
 }
 
@@ -726,12 +861,18 @@ function isWrite({ operation }: Answered): boolean {
   return valueSet(operation) !== undefined;
 }
 
-function answerText({ outcome }: KvOperation): string {
+function answerText({ outcome }: KvOperation): MessageField {
   if (outcome.status !== 'ok') return '';
   const { output } = outcome;
-  const header = output.revision === undefined ? '' : `, at revision ${output.revision}`;
+  const header =
+    output.revision === undefined
+      ? ''
+      : msg('history/at-revision', ', at revision {revision}', { revision: output.revision });
   if (output.kind !== 'get' || output.modRevision === undefined) return header;
-  return `${header}, mod revision ${output.modRevision}`;
+  return msg('history/with-mod-revision', '{header}, mod revision {modRevision}', {
+    header,
+    modRevision: output.modRevision,
+  });
 }
 
 /** A name for (key, value) that no other pair has. */

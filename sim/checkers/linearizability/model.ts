@@ -17,7 +17,8 @@
  */
 import { compareStrings } from '../../../core/base/bytes.ts';
 import type { Operation } from '../history/operation.ts';
-import { countText } from './report.ts';
+import { type MessageField, msg, type StructuredMessage } from '../../base/message.ts';
+import { groupedCount, joined } from '../history/messages.ts';
 
 /** A sequential object: what its operations do and answer when they come one after the other. Purely functional. */
 export interface Model<State, Input, Output> {
@@ -34,7 +35,7 @@ export interface Model<State, Input, Output> {
   /** The operation and its answer as a person reads them: `get(x) = "4"`. Without it: the data. */
   readonly describe?: (input: Input, output: Output | undefined) => string;
   /** A clause: `the value is "4"`, `the key is absent`. */
-  readonly describeState?: (state: State) => string;
+  readonly describeState?: (state: State) => MessageField;
   /** Which of several objects of this kind an operation is done on: each is judged by itself. */
   readonly part?: (input: Input) => string;
   /** Whether an operation can change the state, as far as its answer tells. One that can't and has no answer says nothing. */
@@ -104,10 +105,10 @@ export class Meter {
 }
 
 /** Why there is no verdict. */
-export function spentText({ stepsMax, isOver }: Budget): string {
+export function spentText({ stepsMax, isOver }: Budget): StructuredMessage {
   return isOver?.() === true
-    ? 'undecided in the time given'
-    : `undecided within ${countText(stepsMax)} steps`;
+    ? msg('history/time-limit', 'undecided in the time given')
+    : msg('history/step-limit', 'undecided within {stepsMax} steps', { stepsMax: groupedCount(stepsMax) });
 }
 
 export type SearchVerdict = 'linearizable' | 'violation' | 'unknown';
@@ -139,7 +140,7 @@ export interface FullModel<State, Input, Output> {
   readonly initial: State;
   readonly step: (state: State, input: Input, output: Output | undefined) => State | typeof impossible;
   readonly describe: (input: Input, output: Output | undefined) => string;
-  readonly describeState: (state: State) => string;
+  readonly describeState: (state: State) => MessageField;
   readonly writes: (input: Input, output: Output | undefined) => boolean;
   readonly key: (state: State) => string | number;
   readonly equal?: (a: State, b: State) => boolean;
@@ -157,7 +158,7 @@ export function fullModel<State, Input, Output>(
   const {
     key = dataText,
     equal,
-    describeState = (state: State) => `the state is ${dataText(state)}`,
+    describeState = (state: State) => msg('state/data', 'the state is {state}', { state: dataText(state) }),
   } = model;
   const same = (a: State, b: State): boolean => key(a) === key(b) && equal?.(a, b) !== false;
   const statesOf = (state: Possible<State>): readonly State[] =>
@@ -186,7 +187,7 @@ export function fullModel<State, Input, Output>(
       return stepped instanceof AnyOf ? after([state], input, output) : stepped;
     },
     describe: model.describe ?? describeData,
-    describeState: (state) => statesOf(state).map(describeState).join(', or '),
+    describeState: (state) => joined(statesOf(state).map(describeState), 'or'),
     writes: model.writes ?? (() => true),
     key: (state) =>
       state instanceof AnyOf

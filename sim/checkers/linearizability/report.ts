@@ -1,57 +1,37 @@
 /**
  * What every checker says, and in which words: the promise, whether it held, and what broke it.
  *
- * A checker that could not tell says `unknown`, which is not a pass. Times in sentences are virtual milliseconds, or lines of a log that
+ * A checker that could not tell says `unknown`, which is not a pass. Times in sentences are virtual times, or lines of a log that
  * has no clock.
  */
+import { msg, type StructuredMessage } from '../../base/message.ts';
+import type { Property } from '../../trace/violation.ts';
+import { countText } from '../history/messages.ts';
 
-/** What is looked at after every event, in words. */
-export interface Guarantee {
-  readonly name: string;
-  readonly guarantee: string;
-}
-
-export interface HistoryCheck {
-  readonly name: string;
-  readonly guarantee: string;
+/** The outcome of checking one property of a history. */
+export interface HistoryCheck extends Property {
   readonly status: 'passed' | 'violated' | 'unknown';
-  readonly detail: string;
-}
-
-export interface HistoryViolation {
-  readonly check: string;
-  readonly atNs: number;
-  readonly sentence: string;
-  readonly lines: readonly string[];
-  /** The one that can't be placed first, then those it contradicts. */
-  readonly operations: readonly number[];
-  readonly events: readonly number[];
+  readonly detail: StructuredMessage;
 }
 
 /** How a history tells the time of an event. */
-export type TimeText = (ns: number) => string;
+export type TimeText = (ns: number) => StructuredMessage;
 
-/** Milliseconds with up to three decimals, rounded down, by integer arithmetic: `286.5 ms`. */
-export const milliseconds: TimeText = (ns) => {
-  const micros = Math.floor(ns / 1000);
-  const fraction = String(micros % 1000)
-    .padStart(3, '0')
-    .replace(/0+$/, '');
-  return `${Math.floor(micros / 1000)}${fraction === '' ? '' : `.${fraction}`} ms`;
-};
+/** A time rounded down to microseconds: `286.5 ms` below one second, and `16.804524 s` from there on. */
+export const virtualTime: TimeText = (ns) =>
+  ns < 1e9
+    ? msg('time/milliseconds', '{ms} ms', { ms: Math.floor(ns / 1000) / 1000 })
+    : msg('time/seconds', '{atNs}', { atNs: ns });
 
 /** For histories whose times are line numbers of a log. */
-export const lineOfLog: TimeText = (ns) => `line ${Math.floor(ns)}`;
+export const lineOfLog: TimeText = (ns) => msg('time/log-line', 'line {line}', { line: Math.floor(ns) });
 
 /** `from 300 ms to 310 ms`; `at 300 ms` where both read the same. */
-export function spanText(time: TimeText, fromNs: number, toNs: number): string {
+export function spanText(time: TimeText, fromNs: number, toNs: number): StructuredMessage {
   const [from, to] = [time(fromNs), time(toNs)];
-  return from === to ? `at ${from}` : `from ${from} to ${to}`;
-}
-
-/** 12345 as `12,345`. */
-export function countText(count: number): string {
-  return String(count).replace(/\B(?=(\d{3})+$)/g, ',');
+  return from.message === to.message
+    ? msg('history/instant', 'at {time}', { time: from })
+    : msg('history/interval', 'from {from} to {to}', { from, to });
 }
 
 /** `once`, `12,345 times` */

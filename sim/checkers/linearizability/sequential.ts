@@ -20,10 +20,13 @@ import {
   type Possible,
   type SearchVerdict,
 } from './model.ts';
-import { type HistoryViolation, plural, type TimeText } from './report.ts';
+import type { TimeText } from './report.ts';
+import { msg } from '../../base/message.ts';
+import type { Violation } from '../../trace/violation.ts';
+import { counted, indented } from '../history/messages.ts';
 
 export const sequentialGuarantee = {
-  name: 'sequential consistency',
+  id: 'history/sequential-consistency',
   guarantee:
     'All answers fit one order of all operations, in which each process keeps its own (Lamport 1979).',
 } as const;
@@ -32,7 +35,7 @@ interface Found {
   readonly verdict: SearchVerdict;
   /** Ids; empty where there is none. */
   readonly order: readonly number[];
-  readonly violations: readonly HistoryViolation[];
+  readonly violations: readonly Violation[];
 }
 
 /** A key that has no order by itself is found sooner, and told more simply; so each is tried before all together. */
@@ -153,26 +156,33 @@ class Search<State, Input, Output> {
     return true;
   }
 
-  private violationAt(furthest: Configuration<State>, time: TimeText): HistoryViolation {
+  private violationAt(furthest: Configuration<State>, time: TimeText): Violation {
     const wording = new Wording(this.model, time);
     const stuck = this.dueIn(furthest);
     const lines = stuck.flatMap(({ operation, process, at }) => {
       const before = this.answered[process]?.[at - 1]?.operation;
       return [
-        `  ${wording.withTimes(operation)}`,
-        ...(before === undefined ? [] : [`    which follows ${wording.withTimes(before)}`]),
+        indented(wording.withTimes(operation)),
+        ...(before === undefined
+          ? []
+          : [msg('history/follows', '    which follows {before}', { before: wording.withTimes(before) })]),
       ];
     });
     return {
-      check: sequentialGuarantee.name,
+      id: sequentialGuarantee.id,
       atNs: stuck[0]?.operation.callNs ?? 0,
-      sentence: 'no order of all operations, in which each process keeps its own, explains every answer',
-      lines: [
-        `The longest places ${plural(furthest.placed, 'operation')}. Behind them none of these fits:`,
+      ...msg(
+        'history/no-sequential-order',
+        'no order of all operations, in which each process keeps its own, explains every answer',
+      ),
+      details: [
+        msg('history/longest-order', 'The longest places {operations}. Behind them none of these fits:', {
+          operations: counted(furthest.placed, 'operation'),
+        }),
         ...lines,
       ],
       operations: stuck.map(({ operation }) => operation.id),
-      events: [],
+      evidence: [],
     };
   }
 }

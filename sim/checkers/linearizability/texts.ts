@@ -8,6 +8,7 @@
 import type { TextInput, TextOperation, TextOutput } from '../history/operation.ts';
 import { type CheckOptions, judgeHistory, type LinearizabilityReport } from './check.ts';
 import { impossible, type Model } from './model.ts';
+import { msg } from '../../base/message.ts';
 
 /** Judges a history of gets, puts and appends, key by key. */
 export function checkTextStore(
@@ -31,5 +32,5 @@ export const textModel: Model<string, TextInput, TextOutput> = {
     kind === 'get'
       ? `get(${key})${typeof output === 'string' ? ` = ${JSON.stringify(output)}` : ''}`
       : `${kind}(${key}, ${JSON.stringify(value)})`,
-  describeState: (state) => `the text is ${JSON.stringify(state)}`,
+  describeState: (state) => msg('state/text', 'the text is {text}', { text: JSON.stringify(state) }),
 };

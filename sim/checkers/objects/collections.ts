@@ -4,7 +4,7 @@
  */
 import { type Call, type ObjectOperation, type Timeline, timelineOf } from '../history/operation.ts';
 import { dataText, isOpen, type Judge, Meter, type SearchResult } from '../linearizability/model.ts';
-import { checkQueue, type QueueOperation } from '../recipes/queues.ts';
+import { checkQueue, type QueueOperation } from './queues.ts';
 
 type Fast = Judge<Call, unknown, SearchResult | null>;
 

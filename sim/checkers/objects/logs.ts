@@ -11,6 +11,7 @@ import { type ObjectOperation, watchWentBack } from '../history/operation.ts';
 import { dataText } from '../linearizability/model.ts';
 import { answerOf, listOf } from './collections.ts';
 import { type Found, judgeBy, type Tally } from './tallies.ts';
+import { msg } from '../../base/message.ts';
 
 type Step = readonly [verb: string, ...rest: readonly unknown[]];
 
@@ -71,7 +72,7 @@ function placeOf(key: string, what: string | number): string {
 }
 
 const kafkaTally: Tally = {
-  name: 'log',
+  id: 'object/log',
   guarantee:
     'A partition has one value at each offset, consumers see all of them in this order, and nothing that was not sent.',
   look: (history) => {
@@ -100,14 +101,24 @@ function misplaced(messages: readonly Message[]): Found[] {
     if (other !== undefined && other.value !== value)
       return [
         {
-          text: `{}, has ${value} at offset ${offset} of ${key}, where another has ${other.value}`,
+          text: (context) =>
+            msg(
+              'log/offset-conflict',
+              '{operation}, has {value} at offset {offset} of {key}, where another has {otherValue}',
+              { ...context, value, offset, key, otherValue: other.value },
+            ),
           operations: [operation, other.operation],
         },
       ];
     if (before !== undefined && before.offset !== offset)
       return [
         {
-          text: `{}, has ${value} at offset ${offset} of ${key}, and it is at offset ${before.offset}, too`,
+          text: (context) =>
+            msg(
+              'log/duplicate-value',
+              '{operation}, has {value} at offset {offset} of {key}, and it is at offset {otherOffset}, too',
+              { ...context, value, offset, key, otherOffset: before.offset },
+            ),
           operations: [operation, before.operation],
         },
       ];
@@ -127,15 +138,38 @@ function lostOrForeign(sent: readonly Message[], polled: readonly Message[]): Fo
   const foreign = polled.flatMap(({ operation, key, value }): Found[] => {
     const sender = asked.get(placeOf(key, value));
     if (sender === undefined)
-      return [{ text: `{}, got ${value} of ${key}, which nobody sent`, operations: [operation] }];
+      return [
+        {
+          text: (context) =>
+            msg('log/unsent-value', '{operation}, got {value} of {key}, which nobody sent', {
+              ...context,
+              value,
+              key,
+            }),
+          operations: [operation],
+        },
+      ];
     if (sender.outcome.status !== 'fail') return [];
     return [
-      { text: `{}, got ${value} of ${key}, and sending it had failed`, operations: [operation, sender] },
+      {
+        text: (context) =>
+          msg('log/failed-send-visible', '{operation}, got {value} of {key}, and sending it had failed', {
+            ...context,
+            value,
+            key,
+          }),
+        operations: [operation, sender],
+      },
     ];
   });
   return [
-    ...lost.map(({ operation, key, value }) => ({
-      text: `{}: nobody ever got ${value} of ${key}, though later ones were seen`,
+    ...lost.map(({ operation, key, value }): Found => ({
+      text: (context) =>
+        msg('log/lost-value', '{operation}: nobody ever got {value} of {key}, though later ones were seen', {
+          ...context,
+          value,
+          key,
+        }),
       operations: [operation],
     })),
     ...foreign,
@@ -165,10 +199,20 @@ function outOfOrder(history: readonly ObjectOperation[], polled: readonly Messag
       const isFree = before === undefined || (subscribers.has(process) && before.operation !== operation);
       const placeIn = (at: number): number => places.get(key)?.get(at) ?? -1;
       if (isFree || placeIn(offset) === placeIn(before.offset) + 1) return [];
-      const what = offset > before.offset ? 'skips some that others saw' : 'goes back';
+      const what =
+        offset > before.offset
+          ? msg('log/skips', 'skips some that others saw')
+          : msg('log/goes-back', 'goes back');
       return [
         {
-          text: `{}, goes from offset ${before.offset} of ${key} to ${offset}: it ${what}`,
+          text: (context) =>
+            msg('log/poll-order', '{operation}, goes from offset {from} of {key} to {to}: it {problem}', {
+              ...context,
+              from: before.offset,
+              key,
+              to: offset,
+              problem: what,
+            }),
           operations: [operation, before.operation],
         },
       ];
@@ -185,7 +229,12 @@ function sentBackwards(sent: readonly Message[]): Found[] {
     const before = last.get(placeOf(key, operation.process));
     last.set(placeOf(key, operation.process), message);
     if (before === undefined || before.offset <= offset) return [];
-    const text = `{}, is put at offset ${offset} of ${key}, before what it had sent earlier`;
+    const text: Found['text'] = (context) =>
+      msg(
+        'log/send-order',
+        '{operation}, is put at offset {offset} of {key}, before what it had sent earlier',
+        { ...context, offset, key },
+      );
     return [{ text, operations: [operation, before.operation] }];
   });
 }
@@ -199,14 +248,15 @@ interface Watcher {
 }
 
 const watchTally: Tally = {
-  name: 'watch',
+  id: 'object/watch',
   guarantee:
     'All who watch a key see the same values in the same order, each from the beginning to where it came.',
   look: (history) => {
     const back = history.filter((operation) => answerOf(operation) === watchWentBack);
     if (back.length > 0)
-      return back.map((each) => ({
-        text: '{}, was told of a revision that it had passed',
+      return back.map((each): Found => ({
+        text: (context) =>
+          msg('log/watch-regressed', '{operation}, was told of a revision that it had passed', context),
         operations: [each],
       }));
     const watchers = new Map<number, Watcher>();
@@ -219,7 +269,7 @@ const watchTally: Tally = {
       own.revision = Math.max(own.revision, Number(seen.get(':revision') ?? 0));
       watchers.set(process, { ...own, operation });
     }
-    if (watchers.size === 0) return 'nobody watched';
+    if (watchers.size === 0) return msg('log/no-watchers', 'nobody watched');
     return differences([...watchers.values()]);
   },
 };
@@ -242,7 +292,12 @@ function differences(watchers: readonly Watcher[]): Found[] {
     const [own, other] = [log[place] ?? 'nothing', longest.log[place] ?? 'nothing'];
     return [
       {
-        text: `{}, ends a log that has ${own} as number ${place + 1}, where another has ${other}`,
+        text: (context) =>
+          msg(
+            'log/watch-diverged',
+            '{operation}, ends a log that has {value} as number {position}, where another has {other}',
+            { ...context, value: own, position: place + 1, other },
+          ),
         operations: [operation, longest.operation],
       },
     ];
@@ -252,7 +307,7 @@ function differences(watchers: readonly Watcher[]): Found[] {
 // --- what readers of many keys can tell
 
 const longForkTally: Tally = {
-  name: 'long fork',
+  id: 'object/no-long-fork',
   guarantee:
     'Of keys that are written once, all readers see the writes come in one order (snapshot isolation).',
   look: (history) => {
@@ -281,7 +336,12 @@ const longForkTally: Tally = {
         const other = [...seen].find((key) => !before.seen.has(key)) as string;
         return [
           {
-            text: `{}, sees ${other} written and not ${missing}; another sees the opposite`,
+            text: (context) =>
+              msg(
+                'object/long-fork',
+                '{operation}, sees {other} written and not {missing}; another sees the opposite',
+                { ...context, other, missing },
+              ),
             operations: [operation, before.operation],
           },
         ];
@@ -291,7 +351,7 @@ const longForkTally: Tally = {
 };
 
 const sequentialTally: Tally = {
-  name: 'sequential',
+  id: 'object/sequential',
   guarantee:
     'Who looks for what one process wrote, the last first, finds all that it wrote before what is there.',
   look: (history) =>
@@ -305,7 +365,12 @@ const sequentialTally: Tally = {
         ? []
         : [
             {
-              text: '{}, finds what was written later and not what was written before',
+              text: (context) =>
+                msg(
+                  'object/write-order',
+                  '{operation}, finds what was written later and not what was written before',
+                  context,
+                ),
               operations: [operation],
             },
           ];
@@ -313,7 +378,7 @@ const sequentialTally: Tally = {
 };
 
 const commentsTally: Tally = {
-  name: 'comments',
+  id: 'object/comments',
   isInTime: true,
   guarantee: 'Who sees a write sees all that were answered before it was asked for.',
   look: (history) => {
@@ -328,13 +393,23 @@ const commentsTally: Tally = {
           isOk(each) && !isSeen(each) && last !== undefined && (each.returnNs ?? Infinity) < last.callNs,
       );
       if (last === undefined || missing === undefined) return [];
-      return [{ text: '{}, sees the second of these and not the first', operations: [read, missing, last] }];
+      return [
+        {
+          text: (context) =>
+            msg(
+              'object/missed-earlier-write',
+              '{operation}, sees the second of these and not the first',
+              context,
+            ),
+          operations: [read, missing, last],
+        },
+      ];
     });
   },
 };
 
 const echoTally: Tally = {
-  name: 'echo',
+  id: 'object/echo',
   guarantee: 'What was sent comes back.',
   look: (history) =>
     history.flatMap((operation): Found[] => {
@@ -346,7 +421,12 @@ const echoTally: Tally = {
           : outcome.output;
       return dataText(told) === dataText(input.value)
         ? []
-        : [{ text: '{}, is not what was sent', operations: [operation] }];
+        : [
+            {
+              text: (context) => msg('object/wrong-echo', '{operation}, is not what was sent', context),
+              operations: [operation],
+            },
+          ];
     }),
 };
 

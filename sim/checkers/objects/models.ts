@@ -23,6 +23,7 @@ import {
 } from './collections.ts';
 import { logs } from './logs.ts';
 import { tallies } from './tallies.ts';
+import { msg, type StructuredMessage } from '../../base/message.ts';
 
 type ObjectModel<State> = Model<State, Call, unknown>;
 
@@ -60,7 +61,7 @@ export function registerModel(initial: unknown = null): ObjectModel<unknown> {
       if (!isRight) return impossible;
       return output === false ? held : next;
     },
-    describeState: (held) => `the value is ${dataText(held)}`,
+    describeState: (held) => msg('state/value', 'the value is {value}', { value: dataText(held) }),
     fast: (operations, budget) => {
       const table = new RegisterTable(operations.length, dataText(initial));
       const own = table.register();
@@ -164,7 +165,9 @@ export function lockModel({ owned = false, holdsMax = 1 }: LockRules = {}): Obje
       return isRight ? { ...next, fence: told ?? fence, highest: Math.max(highest, told ?? 0) } : impossible;
     },
     describeState: ({ holder, holds }) =>
-      holds === 0 ? 'the lock is free' : `${holder ?? 'somebody'} holds the lock`,
+      holds === 0
+        ? msg('state/lock-free', 'the lock is free')
+        : msg('state/lock-held', '{holder} holds the lock', { holder: holder ?? 'somebody' }),
   };
 }
 
@@ -186,7 +189,10 @@ export function semaphoreModel(permits: number): ObjectModel<ReadonlyMap<string,
       return next;
     },
     describeState: (held) =>
-      `${[...held.values()].reduce((a, b) => a + b, 0)} of ${permits} permits are taken`,
+      msg('state/permits', '{taken} of {permits} permits are taken', {
+        taken: [...held.values()].reduce((a, b) => a + b, 0),
+        permits,
+      }),
   };
 }
 
@@ -194,8 +200,10 @@ export function semaphoreModel(permits: number): ObjectModel<ReadonlyMap<string,
 
 type Held = readonly unknown[];
 
-function heldText(held: Held): string {
-  return held.length === 0 ? 'it is empty' : `it holds ${held.map(dataText).join(', ')}`;
+function heldText(held: Held): StructuredMessage {
+  return held.length === 0
+    ? msg('state/empty', 'it is empty')
+    : msg('state/items', 'it holds {items}', { items: held.map(dataText).join(', ') });
 }
 
 /** Whatever is put in comes out again, `pick` says which. Taking from an empty one answers null. */
@@ -255,7 +263,10 @@ export const setModel: ObjectModel<ReadonlySet<string>> = {
     const shown = new Set(listOf(output).map(dataText));
     return shown.size === held.size && [...shown].every((each) => held.has(each)) ? held : impossible;
   },
-  describeState: (held) => (held.size === 0 ? 'the set is empty' : `the set holds ${[...held].join(', ')}`),
+  describeState: (held) =>
+    held.size === 0
+      ? msg('state/set-empty', 'the set is empty')
+      : msg('state/set', 'the set holds {items}', { items: [...held].join(', ') }),
   fast: judgeGrowingSet,
 };
 
@@ -284,7 +295,7 @@ export function counterModel({
       if (output === false) return fits ? impossible : count;
       return fits && (typeof output !== 'number' || output === next) ? next : impossible;
     },
-    describeState: (count) => `the count is ${count}`,
+    describeState: (count) => msg('state/count', 'the count is {count}', { count }),
     ...(min === -Infinity && max === Infinity ? { fast: judgeCounter(initial) } : {}),
   };
 }
@@ -326,7 +337,7 @@ export const growingIdsModel: ObjectModel<number> = {
     if (output === undefined) return impossible;
     return typeof output === 'number' && output > last ? output : impossible;
   },
-  describeState: (last) => `${last} had been given`,
+  describeState: (last) => msg('state/last-id', '{last} had been given', { last }),
   fast: judgeGrowingIds,
 };
 

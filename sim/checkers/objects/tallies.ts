@@ -9,24 +9,27 @@ import type { Call, ObjectOperation } from '../history/operation.ts';
 import type { CheckOptions, LinearizabilityReport } from '../linearizability/check.ts';
 import { Wording } from '../linearizability/explanation.ts';
 import { dataText, fullModel } from '../linearizability/model.ts';
-import { type Guarantee, type HistoryCheck, milliseconds, plural } from '../linearizability/report.ts';
+import { type HistoryCheck, virtualTime } from '../linearizability/report.ts';
 import { answerOf, describeCall, listOf, outOfBounds } from './collections.ts';
+import { type MessageField, msg, type StructuredMessage, type PendingMessage } from '../../base/message.ts';
+import type { Property } from '../../trace/violation.ts';
+import { counted, indented, withRemark } from '../history/messages.ts';
 
 export interface Found {
-  /** `{}` stands for the first of the operations. */
-  readonly text: string;
+  /** The field `operation` is the first of the operations. */
+  readonly text: PendingMessage<'operation'>;
   readonly operations: readonly ObjectOperation[];
 }
 
-export interface Tally extends Guarantee {
-  /** A text: why it can't be told. */
-  readonly look: (history: readonly ObjectOperation[]) => readonly Found[] | string;
+export interface Tally extends Property {
+  /** Returns a message with the reason if the history cannot be checked. */
+  readonly look: (history: readonly ObjectOperation[]) => readonly Found[] | StructuredMessage;
   /** It says what must be seen after what: without a common time nobody knows. */
   readonly isInTime?: boolean;
 }
 
 const setTally: Tally = {
-  name: 'set',
+  id: 'object/set',
   isInTime: true,
   guarantee:
     'What was added, or seen, is in the last read, and that shows nothing that nobody asked to add, and nothing twice.',
@@ -36,7 +39,7 @@ const setTally: Tally = {
       (a, b) => (a !== undefined && a.callNs > b.callNs ? a : b),
       undefined,
     );
-    if (last === undefined) return 'nobody read the set';
+    if (last === undefined) return msg('object/set-unread', 'nobody read the set');
     const shown = listOf(answerOf(last));
     const left = new Set(shown.map(dataText));
     const adds = history.filter(({ input }) => input.f === 'add');
@@ -50,14 +53,22 @@ const setTally: Tally = {
     });
     const foreign = [...left].filter((value) => !asked.has(value));
     return [
-      ...lost.map((add) => ({ text: '{}, is missing from the last read', operations: [add, last] })),
-      ...foreign.map((value) => ({
-        text: `{}, shows ${value}, which nobody asked to add`,
+      ...lost.map((add): Found => ({
+        text: (context) => msg('object/element-lost', '{operation}, is missing from the last read', context),
+        operations: [add, last],
+      })),
+      ...foreign.map((value): Found => ({
+        text: (context) =>
+          msg('object/unexpected-element', '{operation}, shows {value}, which nobody asked to add', {
+            ...context,
+            value,
+          }),
         operations: [last],
       })),
       ...reads.flatMap((read) =>
-        repeated(listOf(answerOf(read))).map((value) => ({
-          text: `{}, shows ${value} twice`,
+        repeated(listOf(answerOf(read))).map((value): Found => ({
+          text: (context) =>
+            msg('object/duplicate-element', '{operation}, shows {value} twice', { ...context, value }),
           operations: [read],
         })),
       ),
@@ -72,7 +83,7 @@ function takenBy(take: ObjectOperation): readonly unknown[] {
 }
 
 const totalQueueTally: Tally = {
-  name: 'total queue',
+  id: 'object/total-queue',
   guarantee: 'In the end all that was put in has come out, as often as it was put in, and nothing else.',
   look: (history) => {
     const asked = new Set<string>();
@@ -89,16 +100,23 @@ const totalQueueTally: Tally = {
     });
     const foreign = takes.filter((take) => takenBy(take).some((value) => !asked.has(dataText(value))));
     const isSpilt = history.some(({ input, outcome }) => input.f === 'drain' && outcome.status === 'unknown');
-    if (isSpilt && lost.length > 0 && foreign.length === 0) return 'a drain had no answer';
+    if (isSpilt && lost.length > 0 && foreign.length === 0)
+      return msg('object/drain-unknown', 'a drain had no answer');
     return [
-      ...lost.map((put) => ({ text: '{}, never came out', operations: [put] })),
-      ...foreign.map((take) => ({ text: '{}, took what nobody put in', operations: [take] })),
+      ...lost.map((put): Found => ({
+        text: (context) => msg('object/item-lost', '{operation}, never came out', context),
+        operations: [put],
+      })),
+      ...foreign.map((take): Found => ({
+        text: (context) => msg('object/unexpected-item', '{operation}, took what nobody put in', context),
+        operations: [take],
+      })),
     ];
   },
 };
 
 const uniqueIdsTally: Tally = {
-  name: 'unique ids',
+  id: 'object/unique-ids',
   guarantee: 'No id is given twice.',
   look: (history) => {
     const given = new Map<string, ObjectOperation>();
@@ -110,13 +128,19 @@ const uniqueIdsTally: Tally = {
       if (before === undefined) given.set(id, operation);
       return before === undefined
         ? []
-        : [{ text: `{}, was given an id that somebody had`, operations: [operation, before] }];
+        : [
+            {
+              text: (context) =>
+                msg('object/duplicate-id', '{operation}, was given an id that somebody had', context),
+              operations: [operation, before],
+            },
+          ];
     });
   },
 };
 
 const counterBoundsTally: Tally = {
-  name: 'counter bounds',
+  id: 'object/counter-bounds',
   isInTime: true,
   guarantee:
     'A read lies between what had certainly been added when it began and what may have been when it returned.',
@@ -126,28 +150,35 @@ const counterBoundsTally: Tally = {
       (each) => each.input.f === 'read' && !['number', 'undefined'].includes(typeof answerOf(each)),
     );
     return [
-      ...odd.map((read) => ({ text: '{}, shows no number', operations: [read] })),
-      ...outOfBounds(done, 0).map(({ read, least, most }) => ({
-        text: `{}, and all that was added by then is ${rangeText(least, most)}`,
+      ...odd.map((read): Found => ({
+        text: (context) => msg('object/not-a-number', '{operation}, shows no number', context),
+        operations: [read],
+      })),
+      ...outOfBounds(done, 0).map(({ read, least, most }): Found => ({
+        text: (context) =>
+          msg('object/counter-out-of-bounds', '{operation}, and all that was added by then is {expected}', {
+            ...context,
+            expected: rangeText(least, most),
+          }),
         operations: [read],
       })),
     ];
   },
 };
 
-function rangeText(least: number, most: number): string {
-  return least === most ? String(least) : `${least} to ${most}`;
+function rangeText(least: number, most: number): MessageField {
+  return least === most ? least : msg('object/range', '{least} to {most}', { least, most });
 }
 
 /** So many sums that adds without an answer can make are told one by one; of more only the bounds. */
 const sumsMax = 4096;
 
 const eventualCounterTally: Tally = {
-  name: 'eventual counter',
+  id: 'object/eventual-counter',
   guarantee: 'In the end everybody reads the sum of all that was added.',
   look: (history) => {
     const reads = history.filter(({ input, outcome }) => input.f === 'read' && outcome.status === 'ok');
-    if (reads.length === 0) return 'nobody read the counter';
+    if (reads.length === 0) return msg('object/counter-unread', 'nobody read the counter');
     const addsOf = (status: string): number[] =>
       history.flatMap(({ input, outcome }) =>
         input.f === 'add' && outcome.status === status ? [Number(input.value ?? 1)] : [],
@@ -164,13 +195,24 @@ const eventualCounterTally: Tally = {
       const shown = Number((read.outcome as { readonly output?: unknown }).output);
       const isRight = sums.size > sumsMax ? shown >= least && shown <= most : sums.has(shown);
       const expected = rangeText(least, most);
-      return isRight ? [] : [{ text: `{}, and all that was added is ${expected}`, operations: [read] }];
+      return isRight
+        ? []
+        : [
+            {
+              text: (context) =>
+                msg('object/wrong-final-count', '{operation}, and all that was added is {expected}', {
+                  ...context,
+                  expected,
+                }),
+              operations: [read],
+            },
+          ];
     });
   },
 };
 
 const bankTally: Tally = {
-  name: 'bank',
+  id: 'object/bank',
   guarantee: 'All reads show the same sum of all accounts, and no account is ever below zero.',
   look: (history) => {
     const reads = history.flatMap((operation) => {
@@ -188,17 +230,43 @@ const bankTally: Tally = {
         },
       ];
     });
-    if (reads.length === 0) return 'nobody read the accounts';
+    if (reads.length === 0) return msg('object/accounts-unread', 'nobody read the accounts');
     // The history does not say what the sum is: what most reads show.
     const votes = new Map<number, number>();
     for (const { sum } of reads) votes.set(sum, (votes.get(sum) ?? 0) + 1);
     const usual = reads.reduce((a, b) => ((votes.get(b.sum) ?? 0) > (votes.get(a.sum) ?? 0) ? b : a));
     return reads.flatMap(({ operation, sum, isBelow, isEmpty }) => [
-      ...(isEmpty ? [{ text: '{}, shows an account without a balance', operations: [operation] }] : []),
+      ...(isEmpty
+        ? [
+            {
+              text: (context) =>
+                msg('object/missing-balance', '{operation}, shows an account without a balance', context),
+              operations: [operation],
+            } satisfies Found,
+          ]
+        : []),
       ...(sum === usual.sum
         ? []
-        : [{ text: `{}, shows ${sum} in all, not ${usual.sum}`, operations: [operation, usual.operation] }]),
-      ...(isBelow ? [{ text: '{}, shows an account below zero', operations: [operation] }] : []),
+        : [
+            {
+              text: (context) =>
+                msg('object/wrong-total', '{operation}, shows {sum} in all, not {expected}', {
+                  ...context,
+                  sum,
+                  expected: usual.sum,
+                }),
+              operations: [operation, usual.operation],
+            } satisfies Found,
+          ]),
+      ...(isBelow
+        ? [
+            {
+              text: (context) =>
+                msg('object/negative-balance', '{operation}, shows an account below zero', context),
+              operations: [operation],
+            } satisfies Found,
+          ]
+        : []),
     ]);
   },
 };
@@ -211,7 +279,10 @@ function repeated(values: readonly unknown[]): string[] {
 const violationsMax = 10;
 
 /** Each of several objects by itself. What can't be told of one can't be told of all, unless another is wrong. */
-function lookAtEach(history: readonly ObjectOperation[], look: Tally['look']): readonly Found[] | string {
+function lookAtEach(
+  history: readonly ObjectOperation[],
+  look: Tally['look'],
+): readonly Found[] | StructuredMessage {
   const parts = new Map<string, ObjectOperation[]>();
   for (const operation of history) {
     const { key = '' } = operation.input;
@@ -220,43 +291,44 @@ function lookAtEach(history: readonly ObjectOperation[], look: Tally['look']): r
     else part.push(operation);
   }
   const all = [...parts.values()].map(look);
-  const found = all.flatMap((each) => (typeof each === 'string' ? [] : each));
-  return found.length > 0 ? found : (all.find((each) => typeof each === 'string') ?? found);
+  const found = all.flatMap((each) => ('messageId' in each ? [] : each));
+  return found.length > 0 ? found : (all.find((each) => 'messageId' in each) ?? found);
 }
 
 export function judgeBy(
   tally: Tally,
 ): (history: readonly ObjectOperation[], options: CheckOptions) => LinearizabilityReport {
-  const { name, guarantee, look, isInTime = false } = tally;
-  return (history, { time = milliseconds, describe = describeCall, isTimeless = false }) => {
+  const { id, guarantee, look, isInTime = false } = tally;
+  return (history, { time = virtualTime, describe = describeCall, isTimeless = false }) => {
     const all = lookAtEach(history, look);
-    const isOpen = isInTime && isTimeless && all.length > 0;
-    const found = isOpen ? 'nothing is known of the time between processes' : all;
+    const isOpen = isInTime && isTimeless && ('messageId' in all || all.length > 0);
+    const found = isOpen
+      ? msg('history/no-common-clock', 'nothing is known of the time between processes')
+      : all;
     const wording = new Wording(
       fullModel<null, Call, unknown>({ initial: null, step: () => null, describe }),
       time,
     );
-    const why =
-      typeof found === 'string' ? found : found.length === 0 ? '' : plural(found.length, 'violation');
-    const verdict = typeof found === 'string' ? 'unknown' : found.length > 0 ? 'violation' : 'linearizable';
+    const why = 'messageId' in found ? found : found.length === 0 ? null : counted(found.length, 'violation');
+    const verdict = 'messageId' in found ? 'unknown' : found.length > 0 ? 'violation' : 'linearizable';
     const status = ({ unknown: 'unknown', violation: 'violated', linearizable: 'passed' } as const)[verdict];
     const check: HistoryCheck = {
-      name,
+      id,
       guarantee,
       status,
-      detail: `${plural(history.length, 'operation')}${why === '' ? '' : `; ${why}`}`,
+      detail: withRemark(counted(history.length, 'operation'), why),
     };
-    const violations = typeof found === 'string' ? [] : found.slice(0, violationsMax);
+    const violations = 'messageId' in found ? [] : found.slice(0, violationsMax);
     return {
       verdict,
       checks: [check],
       violations: violations.map(({ text, operations }) => ({
-        check: name,
+        id,
         atNs: operations[0]?.returnNs ?? 0,
-        sentence: text.replace('{}', () => wording.withTimes(operations[0] as ObjectOperation)),
-        lines: operations.slice(1).map((each) => `  ${wording.withTimes(each)}`),
-        operations: operations.map(({ id }) => id),
-        events: [],
+        ...text({ operation: wording.withTimes(operations[0] as ObjectOperation) }),
+        details: operations.slice(1).map((each) => indented(wording.withTimes(each))),
+        operations: operations.map((each) => each.id),
+        evidence: [],
       })),
       linearizations: [],
       explanations: [],

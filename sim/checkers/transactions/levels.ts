@@ -12,11 +12,13 @@
  * Each comes in three strengths: in any order, in the order of each process ("strong session"), and in real time ("strong"; strong serializable
  * is called strict). A cycle that needs such an order is named G-single-process, G-single-realtime, and so on.
  */
-import { countText, type HistoryCheck, plural, type TimeText } from '../linearizability/report.ts';
+import type { HistoryCheck, TimeText } from '../linearizability/report.ts';
 import { Cycles, type Link, type Rule } from './cycles.ts';
 import type { Step, Transaction, Value } from '../history/operation.ts';
 import { concluded, Dependencies, presumed, process, realtime, rw, wr, ww } from './dependencies.ts';
 import { type KeyOrder, keyText, type Misread, nameOf, textOf, Versions } from './versions.ts';
+import { type MessageField, msg, type StructuredMessage } from '../../base/message.ts';
+import { counted, groupedCount, joined, withSuffix } from '../history/messages.ts';
 
 interface Isolation {
   readonly name: string;
@@ -102,12 +104,11 @@ const misreads: Readonly<Record<Misread, readonly string[]>> = {
   'lost update': ['snapshot isolation', 'repeatable read'],
 };
 
-export interface Anomaly {
+export interface Anomaly extends StructuredMessage {
   /** As the field names it: G-single, lost update. */
   readonly name: string;
   /** The weakest levels that forbid it. */
   readonly breaks: readonly string[];
-  readonly sentence: string;
   /** Positions in the input. */
   readonly transactions: readonly number[];
   /** Of a cycle. */
@@ -150,12 +151,15 @@ export function judgeTransactions(
   const graph = new Dependencies(transactions);
   const { findings, unwritten, unordered } = new Versions(graph, keys);
   const anomalies = [...findings.values()].map(
-    ({ name, sentence, transactions: involved, count }): Anomaly => {
-      const more = count > 1 ? ` (the first of ${countText(count)})` : '';
+    ({ name, summary, transactions: involved, count }): Anomaly => {
+      const more =
+        count > 1
+          ? msg('isolation/occurrences', ' (the first of {count})', { count: groupedCount(count) })
+          : '';
       return {
         name,
         breaks: misreads[name],
-        sentence: sentence + more,
+        ...withSuffix(summary, more),
         transactions: involved,
         picture: null,
       };
@@ -179,14 +183,13 @@ export function judgeTransactions(
 }
 
 const isolationGuarantee = {
-  name: 'isolation',
+  id: 'history/isolation',
   guarantee:
     'Transactions keep the isolation level that was asked for: nothing that it forbids was seen (Adya 1999).',
 };
 
-interface LevelViolation {
-  readonly sentence: string;
-  readonly lines: readonly string[];
+interface LevelViolation extends StructuredMessage {
+  readonly details: readonly StructuredMessage[];
   readonly data: unknown;
   readonly picture?: Picture;
 }
@@ -200,23 +203,48 @@ export function checkLevel(
 ): { readonly check: HistoryCheck; readonly violations: readonly LevelViolation[] } {
   const { holds, broken, anomalies, unwritten, unordered } = judgeTransactions(transactions, time, keys);
   const breaking = anomalies.filter(({ breaks }) => isBroken(level, breaks));
-  const [kept, lost] = [holds, broken].map((names) => (names.length === 0 ? 'nothing' : names.join(' and ')));
+  const listed = (names: readonly string[]): MessageField =>
+    names.length === 0 ? msg('isolation/no-level', 'nothing') : joined(names, 'and');
+  const [kept, lost] = [listed(holds), listed(broken)];
   const status = breaking.length > 0 ? 'violated' : 'passed';
-  const unknown = unwritten === 0 ? '' : `; ${plural(unwritten, 'read')} of values that nobody here wrote`;
+  const unknown =
+    unwritten === 0
+      ? ''
+      : msg('isolation/unwritten-reads', '; {reads} of values that nobody here wrote', {
+          reads: counted(unwritten, 'read'),
+        });
   const open =
     unordered === 0
       ? ''
-      : `; as far as can be told, for nobody saw the order of all writes to ${plural(unordered, 'key')}`;
-  const detail = `${plural(transactions.length, 'transaction')}; keeps ${kept}, breaks ${lost}${unknown}${open}`;
-  const violations = breaking.map(({ name, breaks, sentence, transactions: involved, picture }, at) => {
+      : msg(
+          'isolation/unordered-keys',
+          '; as far as can be told, for nobody saw the order of all writes to {keys}',
+          { keys: counted(unordered, 'key') },
+        );
+  const detail = msg('isolation/summary', '{transactions}; keeps {kept}, breaks {lost}{unknown}{open}', {
+    transactions: counted(transactions.length, 'transaction'),
+    kept,
+    lost,
+    unknown,
+    open,
+  });
+  const violations = breaking.map(({ name, breaks, transactions: involved, picture, ...summary }, at) => {
     const all = involved.map((each) => transactions[each] as Transaction);
     const lines = told(
       all.map((each) => lineOf(each, time)),
       'transaction',
     );
     return {
-      sentence: `not ${level} (${name}, which breaks ${breaks.join(' and ')}): ${sentence}`,
-      lines: at === 0 ? [...lines, `What the history keeps: ${kept}${open}.`] : lines,
+      ...msg('isolation/level-violated', 'not {level} ({anomaly}, which breaks {levels}): {reason}', {
+        level,
+        anomaly: name,
+        levels: listed(breaks),
+        reason: summary,
+      }),
+      details:
+        at === 0
+          ? [...lines, msg('isolation/levels-kept', 'What the history keeps: {kept}{open}.', { kept, open })]
+          : lines,
       data: { anomaly: name, breaks, holds, broken, transactions: all.map(({ id }) => id) },
       ...(picture === null ? {} : { picture }),
     };
@@ -225,10 +253,18 @@ export function checkLevel(
 }
 
 /** `T4: process 3, line 7 to line 8: read x as [15]` */
-function lineOf(transaction: Transaction, time: TimeText): string {
+function lineOf(transaction: Transaction, time: TimeText): StructuredMessage {
   const { process: own, callNs, returnNs } = transaction;
-  const span = returnNs === null ? time(callNs) : `${time(callNs)} to ${time(returnNs)}`;
-  return `${nameOf(transaction)}: process ${own}, ${span}: ${stepsText(transaction)}`;
+  const span =
+    returnNs === null
+      ? time(callNs)
+      : msg('isolation/interval', '{from} to {to}', { from: time(callNs), to: time(returnNs) });
+  return msg('isolation/transaction', '{transaction}: process {process}, {span}: {steps}', {
+    transaction: nameOf(transaction),
+    process: own,
+    span,
+    steps: stepsText(transaction),
+  });
 }
 
 // --- cycles
@@ -297,22 +333,34 @@ function explained(graph: Dependencies, found: readonly Link[], time: TimeText):
   const names = links.map(({ from }) => nameOf(graph.transactions[from] as Transaction));
   const next = (at: number): string => names[(at + 1) % names.length] as string;
   const steps = links.map((link) => reasonOf(graph, link, time));
-  const order = names.map((each, at) => `${each} ${at === 0 ? 'comes ' : ''}before ${next(at)}`);
+  const order = names.map((each, at) =>
+    msg('isolation/precedes', '{first} {verb}before {second}', {
+      first: each,
+      verb: at === 0 ? msg('isolation/comes', 'comes ') : '',
+      second: next(at),
+    }),
+  );
   return {
     name,
     breaks,
-    sentence: `${steps.join('; ')}. So ${order.slice(0, -1).join(', ')}, and ${order.at(-1)}`,
+    ...msg('isolation/cycle', '{steps}. So {order}, and {last}', {
+      steps: joined(steps, 'semicolon'),
+      order: order.slice(0, -1),
+      last: order.slice(-1),
+    }),
     transactions: links.map(({ from }) => from),
     picture: {
       nodes: links.map(({ from }, at) => ({
         name: names[at] as string,
-        text: stepsText(graph.transactions[from] as Transaction),
+        text: stepsText(graph.transactions[from] as Transaction)
+          .map(({ message }) => message)
+          .join(', '),
       })),
       edges: links.map((link, at) => ({
         from: names[at] as string,
         to: next(at),
         kind: kindText(kindOf(graph, link)),
-        label: steps[at] as string,
+        label: (steps[at] as StructuredMessage).message,
       })),
     },
   };
@@ -328,38 +376,80 @@ function kindText(kind: number): string {
 // --- words
 
 /** Why one transaction comes before the other. */
-function reasonOf(graph: Dependencies, link: Link, time: TimeText): string {
+function reasonOf(graph: Dependencies, link: Link, time: TimeText): StructuredMessage {
   const [from, to] = [graph.transactions[link.from], graph.transactions[link.to]] as [
     Transaction,
     Transaction,
   ];
   const [first, second] = [nameOf(from), nameOf(to)];
   const kind = kindOf(graph, link);
-  const { edge, joined } = link;
+  const { edge } = link;
   if ((kind & (ww | wr | rw)) === 0) {
-    const answered = `${first} had its answer (${time(from.returnNs as number)})`;
-    const called = `before ${(kind & process) === 0 ? second : `process ${to.process} began ${second}`}`;
+    const answered = msg('isolation/returned', '{first} had its answer ({time})', {
+      first,
+      time: time(from.returnNs as number),
+    });
+    const called = msg('isolation/before', 'before {next}', {
+      next:
+        (kind & process) === 0
+          ? second
+          : msg('isolation/process-began', 'process {process} began {second}', {
+              process: to.process,
+              second,
+            }),
+    });
     return (kind & process) === 0
-      ? `${answered} ${called} was called (${time(to.callNs)})`
-      : `${answered} ${called} (${time(to.callNs)})`;
+      ? msg('isolation/real-time-edge', '{answered} {called} was called ({time})', {
+          answered,
+          called,
+          time: time(to.callNs),
+        })
+      : msg('isolation/process-edge', '{answered} {called} ({time})', {
+          answered,
+          called,
+          time: time(to.callNs),
+        });
   }
   const key = graph.key[edge] as string;
   const before = graph.before[edge];
-  const after = graph.after[joined < 0 ? edge : joined] as Value;
+  const after = graph.after[link.joined < 0 ? edge : link.joined] as Value;
   const isList = stepsOf(to)
     .concat(stepsOf(from))
     .some((step) => step.key === key && step.kind === 'append');
-  const wrote = isList ? 'appended' : 'wrote';
+  const wrote = isList ? msg('isolation/appended', 'appended') : msg('isolation/wrote', 'wrote');
   if ((kind & ww) !== 0) {
-    const behind = `${second} ${wrote} ${textOf(after)} to ${keyText(key)} behind the ${textOf(before ?? null)} of ${first}`;
+    const behind = msg(
+      'isolation/write-write-edge',
+      '{second} {verb} {after} to {key} behind the {before} of {first}',
+      { second, verb: wrote, after: textOf(after), key: keyText(key), before: textOf(before ?? null), first },
+    );
     return isConcludedFromReads(kind)
-      ? `${behind} (else somebody missed a write that came before what it read)`
+      ? msg(
+          'isolation/inferred-edge',
+          '{edge} (else somebody missed a write that came before what it read)',
+          { edge: behind },
+        )
       : behind;
   }
-  const read = (reader: Transaction): string =>
-    `${nameOf(reader)} read ${keyText(key)} as ${textOf(readOf(reader, key, before))}`;
-  if ((kind & wr) !== 0) return `${read(to)}, with the ${textOf(before ?? null)} that ${first} ${wrote}`;
-  return `${read(from)}, without the ${textOf(after)} that ${second} ${wrote}`;
+  const read = (reader: Transaction): StructuredMessage =>
+    msg('isolation/read', '{reader} read {key} as {value}', {
+      reader: nameOf(reader),
+      key: keyText(key),
+      value: textOf(readOf(reader, key, before)),
+    });
+  if ((kind & wr) !== 0)
+    return msg('isolation/write-read-edge', '{read}, with the {value} that {writer} {verb}', {
+      read: read(to),
+      value: textOf(before ?? null),
+      writer: first,
+      verb: wrote,
+    });
+  return msg('isolation/read-write-edge', '{read}, without the {value} that {writer} {verb}', {
+    read: read(from),
+    value: textOf(after),
+    writer: second,
+    verb: wrote,
+  });
 }
 
 /** What a transaction read that ended with this value. */
@@ -378,19 +468,37 @@ function stepsOf({ outcome, input }: Transaction): readonly Step[] {
 /** Steps of a transaction, and transactions of a cycle, that are told one by one. */
 const toldMax = 12;
 
-function told(all: readonly string[], what: string): readonly string[] {
+function told(all: readonly StructuredMessage[], unit: 'step' | 'transaction'): readonly StructuredMessage[] {
   if (all.length <= toldMax) return all;
-  return [...all.slice(0, toldMax), `and ${plural(all.length - toldMax, `more ${what}`)}`];
+  const count = groupedCount(all.length - toldMax);
+  const rest = {
+    step:
+      count === 1
+        ? msg('isolation/one-more-step', 'and 1 more step')
+        : msg('isolation/more-steps', 'and {count} more steps', { count }),
+    transaction:
+      count === 1
+        ? msg('isolation/one-more-transaction', 'and 1 more transaction')
+        : msg('isolation/more-transactions', 'and {count} more transactions', { count }),
+  };
+  return [...all.slice(0, toldMax), rest[unit]];
 }
 
 /** `append 3 to x, read y as [1 2]` */
-function stepsText(transaction: Transaction): string {
+function stepsText(transaction: Transaction): readonly StructuredMessage[] {
   const isKnown = transaction.outcome.status === 'ok';
   const steps = stepsOf(transaction).map(({ kind, key, value }) => {
-    if (kind !== 'read') return `${kind} ${textOf(value)} to ${keyText(key)}`;
-    return isKnown ? `read ${keyText(key)} as ${textOf(value)}` : `read ${keyText(key)}`;
+    if (kind !== 'read')
+      return msg('isolation/write-step', '{kind} {value} to {key}', {
+        kind,
+        value: textOf(value),
+        key: keyText(key),
+      });
+    return isKnown
+      ? msg('isolation/read-step', 'read {key} as {value}', { key: keyText(key), value: textOf(value) })
+      : msg('isolation/unknown-read-step', 'read {key}', { key: keyText(key) });
   });
-  return told(steps, 'step').join(', ');
+  return told(steps, 'step');
 }
 
 // --- the picture

@@ -15,6 +15,8 @@ import { HistoryFormatError } from '../history/file_reading.ts';
 import type { Step, Transaction, Value } from '../history/operation.ts';
 import { roundOf } from './cycles.ts';
 import { concluded, type Dependencies, process, realtime, rw, wr, type Written, ww } from './dependencies.ts';
+import { msg, type StructuredMessage } from '../../base/message.ts';
+import { joined } from '../history/messages.ts';
 
 /**
  * What a store may promise of each register by itself, whatever its level: Elle's `:wfr-keys?`, `:sequential-keys?` and `:linearizable-keys?`.
@@ -42,7 +44,7 @@ export type Misread =
 /** Something that is wrong without a cycle: the first of its name, and how many there are. */
 export interface Finding {
   readonly name: Misread;
-  readonly sentence: string;
+  readonly summary: StructuredMessage;
   readonly transactions: readonly number[];
   count: number;
 }
@@ -119,12 +121,12 @@ export class Versions {
   }
 
   /** `tell` is only asked about the first of its kind: who is involved, and what they did. */
-  private found(name: Misread, tell: () => readonly [readonly number[], string]): void {
+  private found(name: Misread, tell: () => readonly [readonly number[], StructuredMessage]): void {
     const known = this.findings.get(name);
     if (known !== undefined) known.count++;
     else {
-      const [transactions, sentence] = tell();
-      this.findings.set(name, { name, sentence, transactions, count: 1 });
+      const [transactions, summary] = tell();
+      this.findings.set(name, { name, summary, transactions, count: 1 });
     }
   }
 
@@ -187,12 +189,22 @@ export class Versions {
     const read: Read = { reader, step, value, isOutside, writes: own.writes };
     if ((own.read !== null || !isOutside) && !agrees(key, value, own)) {
       this.found('internal', () => {
-        const known = own.read === null ? [] : [`read ${textOf(own.read.value)}`];
-        const wrote = own.writes.map((write) => `written ${textOf(write.value)}`);
-        const before = [...known, ...wrote].join(' and ');
+        const known =
+          own.read === null
+            ? []
+            : [msg('isolation/had-read', 'read {value}', { value: textOf(own.read.value) })];
+        const wrote = own.writes.map((write) =>
+          msg('isolation/had-written', 'written {value}', { value: textOf(write.value) }),
+        );
+        const before = joined([...known, ...wrote], 'and');
         return [
           [reader],
-          `${this.name(reader)} read ${keyText(key.name)} as ${textOf(value)} after it had ${before} itself`,
+          msg('isolation/internal', '{reader} read {key} as {value} after it had {before} itself', {
+            reader: this.name(reader),
+            key: keyText(key.name),
+            value: textOf(value),
+            before,
+          }),
         ];
       });
     }
@@ -210,7 +222,11 @@ export class Versions {
         const { reader } = blame();
         return [
           [reader],
-          `${this.name(reader)} read ${textOf(value)} in ${keyText(key.name)}, which nobody wrote`,
+          msg('isolation/garbage-read', '{reader} read {value} in {key}, which nobody wrote', {
+            reader: this.name(reader),
+            value: textOf(value),
+            key: keyText(key.name),
+          }),
         ];
       });
       return null;
@@ -221,7 +237,16 @@ export class Versions {
         const { reader } = blame();
         return [
           [reader, writer],
-          `${this.name(reader)} read ${textOf(value)} in ${keyText(key.name)}, which ${this.name(writer)} wrote, and that had failed`,
+          msg(
+            'isolation/aborted-read',
+            '{reader} read {value} in {key}, which {writer} wrote, and that had failed',
+            {
+              reader: this.name(reader),
+              value: textOf(value),
+              key: keyText(key.name),
+              writer: this.name(writer),
+            },
+          ),
         ];
       });
       return null;
@@ -237,7 +262,11 @@ export class Versions {
     this.found('future read', () => {
       return [
         [reader],
-        `${this.name(reader)} read ${textOf(later.value)} in ${keyText(key.name)} before it wrote that itself`,
+        msg('isolation/future-read', '{reader} read {value} in {key} before it wrote that itself', {
+          reader: this.name(reader),
+          value: textOf(later.value),
+          key: keyText(key.name),
+        }),
       ];
     });
   }
@@ -248,7 +277,11 @@ export class Versions {
       const writer = this.name(write.writer);
       return [
         [reader, write.writer],
-        `${this.name(reader)} read ${keyText(key.name)} when ${writer} had written ${textOf(write.value)}, but not yet all that it wrote there`,
+        msg(
+          'isolation/intermediate-read',
+          '{reader} read {key} when {writer} had written {value}, but not yet all that it wrote there',
+          { reader: this.name(reader), key: keyText(key.name), writer, value: textOf(write.value) },
+        ),
       ];
     });
   }
@@ -263,11 +296,21 @@ export class Versions {
       if (other === undefined) updated.set(version, read);
       else if (other.reader !== read.reader)
         this.found('lost update', () => {
-          const both = `${this.name(other.reader)} and ${this.name(read.reader)}`;
-          const wrote = [other, read].map(({ writes }) => textOf(writes.at(-1)?.value ?? null)).join(' and ');
+          const both = msg('history/pair', '{first} and {second}', {
+            first: this.name(other.reader),
+            second: this.name(read.reader),
+          });
+          const wrote = joined(
+            [other, read].map(({ writes }) => textOf(writes.at(-1)?.value ?? null)),
+            'and',
+          );
           return [
             [other.reader, read.reader],
-            `${both} both read ${keyText(key.name)} as ${textOf(read.value)} and then wrote ${wrote}: one did so without the other's`,
+            msg(
+              'isolation/lost-update',
+              "{operations} both read {key} as {value} and then wrote {wrote}: one did so without the other's",
+              { operations: both, key: keyText(key.name), value: textOf(read.value), wrote },
+            ),
           ];
         });
     }
@@ -313,7 +356,12 @@ export class Versions {
         const { reader } = readerOf(place)();
         return [
           [reader],
-          `${this.name(reader)} read ${keyText(key.name)} as ${textOf(elements.slice(0, place + 1))}, which has ${textOf(value)} twice`,
+          msg('isolation/duplicate-elements', '{reader} read {key} as {list}, which has {value} twice', {
+            reader: this.name(reader),
+            key: keyText(key.name),
+            list: textOf(elements.slice(0, place + 1)),
+            value: textOf(value),
+          }),
         ];
       });
       return null;
@@ -324,10 +372,17 @@ export class Versions {
     const places = new Map<Value, number>();
     this.writesOf(key, read.value as readonly Value[], places, () => () => read);
     this.found('incompatible order', () => {
-      const other = `${this.name(longest.reader)} read it as ${textOf(longest.value)}`;
+      const other = msg('isolation/other-read', '{reader} read it as {value}', {
+        reader: this.name(longest.reader),
+        value: textOf(longest.value),
+      });
       return [
         [read.reader, longest.reader],
-        `${this.name(read.reader)} read ${keyText(key.name)} as ${textOf(read.value)}, and ${other}: neither is the beginning of the other`,
+        msg(
+          'isolation/incompatible-order',
+          '{reader} read {key} as {value}, and {other}: neither is the beginning of the other',
+          { reader: this.name(read.reader), key: keyText(key.name), value: textOf(read.value), other },
+        ),
       ];
     });
     return places;
@@ -344,7 +399,17 @@ export class Versions {
         this.found('dirty update', () => {
           return [
             [write.writer, writer],
-            `${this.name(write.writer)} appended ${textOf(value)} to ${keyText(key.name)} behind the ${textOf(left)} of ${this.name(writer)}, which had failed`,
+            msg(
+              'isolation/dirty-update',
+              '{writer} appended {value} to {key} behind the {left} of {otherWriter}, which had failed',
+              {
+                writer: this.name(write.writer),
+                value: textOf(value),
+                key: keyText(key.name),
+                left: textOf(left),
+                otherWriter: this.name(writer),
+              },
+            ),
           ];
         });
       }
@@ -428,7 +493,12 @@ export class Versions {
   private foundBoth(key: Key, reader: number, first: Value, second: Value): void {
     this.found('non-repeatable read', () => [
       [reader],
-      `${this.name(reader)} read ${keyText(key.name)} as ${textOf(first)} and then as ${textOf(second)}`,
+      msg('isolation/non-repeatable-read', '{reader} read {key} as {first} and then as {second}', {
+        reader: this.name(reader),
+        key: keyText(key.name),
+        first: textOf(first),
+        second: textOf(second),
+      }),
     ]);
   }
 
@@ -540,17 +610,29 @@ export class Versions {
       graph.transactions[key.writes.get(value)?.writer ?? -1]?.outcome.status !== 'unknown';
     const sure = contradictionIn(turns.filter(({ from, to }) => isSure(from) && isSure(to)));
     this.found(sure === null ? 'cyclic versions with an unanswered write' : 'cyclic versions', () => {
-      const deed = (at: number, value: Value): string =>
+      const deed = (at: number, value: Value): StructuredMessage =>
         wrote(at, value)
-          ? `${this.name(at)} set it to ${textOf(value)}`
-          : `${this.name(at)} read it as ${textOf(value)}`;
+          ? msg('isolation/set-value', '{writer} set it to {value}', {
+              writer: this.name(at),
+              value: textOf(value),
+            })
+          : msg('isolation/read-value', '{reader} read it as {value}', {
+              reader: this.name(at),
+              value: textOf(value),
+            });
       const few = shortCut(graph, sure ?? any, assumed);
-      const told = few.map(
-        ({ earlier, from, later, to }) => `${deed(earlier, from)}, and after that ${deed(later, to)}`,
+      const told = few.map(({ earlier, from, later, to }) =>
+        msg('isolation/version-step', '{earlier}, and after that {later}', {
+          earlier: deed(earlier, from),
+          later: deed(later, to),
+        }),
       );
       return [
         [...new Set(few.flatMap(({ earlier, later }) => [earlier, later]))],
-        `${keyText(key.name)} has its values in no order: ${told.join('; ')}`,
+        msg('isolation/cyclic-versions', '{key} has its values in no order: {steps}', {
+          key: keyText(key.name),
+          steps: joined(told, 'semicolon'),
+        }),
       ];
     });
     return true;

@@ -19,7 +19,7 @@ export interface BundleRequest {
    * - `program`: a function body for a simulated process. It has no imports or exports, and loads built-in
    *   and CommonJS modules through `__detcd` (modules.ts). Its source map expects one line before it.
    * - `node`: an ES module that imports only built-in modules, `detcd` and `detcd/*`.
-   * - `browser`: a self-contained ES module without a source map.
+   * - `browser`: CommonJS without a source map. The viewer's worker supplies `detcd` and `detcd/*`.
    */
   readonly target: 'program' | 'node' | 'browser';
   /** ES modules that the simulated process has loaded and must not instantiate again. Default: none. */

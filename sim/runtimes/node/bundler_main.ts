@@ -47,7 +47,8 @@ function targetOptions(
   imported: Set<string>,
 ): Esbuild.BuildOptions {
   if (target === 'program') return programOptions(file, new Set(loaded), imported);
-  if (target === 'browser') return { entryPoints: [file], platform: 'browser', sourcemap: false };
+  if (target === 'browser')
+    return { entryPoints: [file], platform: 'browser', format: 'cjs', external: ['detcd'], sourcemap: false };
   const url = pathToFileURL(fs.realpathSync(file));
   return {
     entryPoints: [file],

@@ -8,11 +8,14 @@ import { createRequire, isBuiltin } from 'node:module';
 import { dirname, isAbsolute, join } from 'node:path';
 import type * as Babel from '@babel/parser';
 import type { Node, Program } from '@babel/types';
+import type * as Swc from '@swc/wasm';
 import type { BuildOptions, ImportKind, Loader, PluginBuild } from 'esbuild-wasm';
+import { getTsconfig } from 'get-tsconfig';
 import { isCommonJs } from './bundler.ts';
 
+const require = createRequire(import.meta.url);
 // An `import` would first scan the whole parser for its export names.
-const { parse } = createRequire(import.meta.url)('@babel/parser') as typeof Babel;
+const { parse } = require('@babel/parser') as typeof Babel;
 const quoted = JSON.stringify;
 
 /** Keeps a generated module out of the source map. esbuild ignores an empty map, so this maps an unused line. */
@@ -73,8 +76,50 @@ function addHooks(
     const text = readFileSync(path, 'utf8');
     const loader = (/\.[cm]?(tsx?|jsx)$/.exec(path)?.[1] ?? 'js') as Loader;
     const program = parseModule(text, loader);
-    return { contents: program === null ? text : linkModule(text, path, program), loader };
+    if (program === null) return { contents: text, loader };
+    const contents = linkModule(text, path, program);
+    return { contents: loader === 'ts' ? addDecoratorMetadata(contents, path) : contents, loader };
   });
+}
+
+/** esbuild ignores `emitDecoratorMetadata`, which NestJS and TypeORM rely on, so SWC compiles those files. */
+function addDecoratorMetadata(code: string, path: string): string {
+  const options = /(?:^|[\s(])@\w/.test(code) ? getTsconfig(path)?.config.compilerOptions : undefined;
+  if (options?.emitDecoratorMetadata !== true) return code;
+  const { useDefineForClassFields = false } = options;
+  const compiled = (require('@swc/wasm') as typeof Swc).transformSync(code, {
+    filename: path,
+    sourceMaps: 'inline',
+    jsc: {
+      target: 'es2022',
+      parser: { syntax: 'typescript', decorators: true },
+      transform: { legacyDecorator: true, decoratorMetadata: true, useDefineForClassFields },
+    },
+  });
+  return allowImportedTypes(compiled.code);
+}
+
+/**
+ * SWC sees one file, so its metadata also refers to imported interfaces, and importing a missing name is an error.
+ * This reads them from the module's namespace instead. Line numbers stay the same.
+ */
+function allowImportedTypes(code: string): string {
+  const members = new Map<string, string>();
+  return code
+    .replaceAll(
+      /^import .*\{ (.+) \} from (.+);$/gm,
+      (line, names: string, source: string, offset: number) => {
+        const namespace = `__detcdTypes${offset}`;
+        for (const name of names.split(', ')) {
+          const [exported = name, local = exported] = name.split(' as ');
+          members.set(local, `${namespace}.${exported}`);
+        }
+        return `${line} import * as ${namespace} from ${source};`;
+      },
+    )
+    .replaceAll(/typeof ([\w$]+) === "undefined" \? Object : \1(?![\w$.])/g, (reference, name: string) =>
+      members.has(name) ? `${members.get(name)} ?? Object` : reference,
+    );
 }
 
 /** Returns the real path of an import, or null if it does not exist. */

@@ -1,52 +1,60 @@
 /**
  * HTTP, HTTP/2 and gRPC run as they are. This chapter takes the real clock out of them (the `date` header, pings, idle timeouts), gives each
- * process its own pools of connections, and puts each call that a program makes on its lane: those to etcd in etcd's words.
+ * process its own pools of connections, and puts each call that a program makes on its lane.
  */
 import { subscribe } from 'node:diagnostics_channel';
 import http from 'node:http';
 import http2 from 'node:http2';
 import https from 'node:https';
-import { type RequestKind, requestKinds } from '../../../core/api/rpcs.ts';
-import { decodeRequest, decodeResponse, rpcOf } from '../../../core/api/wire.ts';
-import { prefixBytes } from '../../../core/serve/endpoints/grpc_server.ts';
-import { commandText, responseText } from '../../services/etcd/checkers/history/call_words.ts';
-import { type EtcdResponse, isJudged } from '../../services/etcd/checkers/history/etcd_history.ts';
-import { Kind, operationKindNames, statusNames } from '../../trace/kinds.ts';
-import { type Callback, current, type Loose, replace, type Site } from './process.ts';
+import type { Socket } from 'node:net';
+import type { statusNames } from '../../trace/kinds.ts';
+import { type Callback, current, replace } from './process.ts';
 import { wireOf } from './sockets.ts';
+
+/** Describes the response of a gRPC call, or its request if there is none. Returns null if it cannot decode it. */
+export type GrpcDescriber = (path: string, request: Buffer, response?: Buffer) => string | null;
 
 type EndCall = (status: (typeof statusNames)[number], words: string) => void;
 
-const callCounts = new WeakMap<Site, number>();
+let callCount = 0;
 const wordsMax = 200;
 
 /** Returns what ends it; the first end counts. */
 function beginCall(words: string): EndCall {
-  const process = current();
-  if (process.isOver) return () => undefined;
-  const { site, machine } = process;
-  const { trace, sizes } = site.world;
-  const operation = callCounts.get(site) ?? 0;
-  callCounts.set(site, operation + 1);
-  const text = trace.string(JSON.stringify({ kind: 'other', words: words.slice(0, wordsMax) }));
-  const client = machine.number - sizes.machines;
-  const row = trace.add(
-    Kind.invoke,
-    machine.number,
-    machine.cause,
-    operation,
-    client,
-    operationKindNames.indexOf('other'),
-    text,
-  );
-  const cutOff = (): void => end('unknown', 'the process ended');
-  const end: EndCall = (status, said) => {
-    if (!process.atEnd.delete(cutOff)) return;
-    const answer = trace.string(JSON.stringify({ words: said.slice(0, wordsMax) }));
-    trace.add(Kind.return, machine.number, row, operation, statusNames.indexOf(status), 0, answer);
+  const { send } = current().system;
+  const key = ++callCount;
+  let isPending = true;
+  send.beginOperation(key, words.slice(0, wordsMax));
+  return (status, result) => {
+    if (isPending) send.endOperation(key, status, result.slice(0, wordsMax));
+    isPending = false;
   };
-  process.atEnd.add(cutOff);
-  return end;
+}
+
+interface FetchMessage {
+  readonly request: {
+    readonly method: string;
+    readonly origin: string | URL;
+    readonly path: string;
+    readonly upgrade: string | null;
+  };
+}
+
+/** What Node and undici publish on their diagnostics channels. */
+interface Diagnostics {
+  'http.client.request.start': {
+    readonly request: http.ClientRequest & { readonly res?: http.IncomingMessage };
+  };
+  'undici:request:create': FetchMessage;
+  'undici:request:headers': FetchMessage & { readonly response: { readonly statusCode: number } };
+  'undici:request:error': FetchMessage & { readonly error?: NodeJS.ErrnoException };
+}
+
+function observe<Name extends keyof Diagnostics>(
+  name: Name,
+  listener: (message: Diagnostics[Name]) => void,
+): void {
+  subscribe(name, (message) => listener(message as Diagnostics[Name]));
 }
 
 function endByStatus(end: EndCall | undefined, status: number | undefined): void {
@@ -55,31 +63,37 @@ function endByStatus(end: EndCall | undefined, status: number | undefined): void
 }
 
 function installHttp(): void {
-  subscribe('http.client.request.start', ({ request }: Loose) => {
-    const end = beginCall(`${request.method} ${request.getHeader('host') ?? request.host}${request.path}`);
+  observe('http.client.request.start', ({ request }) => {
+    const end = beginCall(
+      `${request.method} ${String(request.getHeader('host') ?? request.host)}${request.path}`,
+    );
     request.once('close', () => endByStatus(end, request.res?.statusCode));
   });
   const fetches = new WeakMap<object, EndCall>();
-  subscribe('undici:request:create', ({ request }: Loose) => {
+  observe('undici:request:create', ({ request }) => {
     const end = beginCall(
       `${request.method} ${String(request.origin).replace(/^\w+:\/\//, '')}${request.path}`,
     );
     if (request.upgrade) end('ok', 'asks for an upgrade');
     fetches.set(request, end);
   });
-  subscribe('undici:request:headers', ({ request, response }: Loose) =>
+  observe('undici:request:headers', ({ request, response }) =>
     endByStatus(fetches.get(request), response.statusCode),
   );
-  subscribe('undici:request:error', ({ request, error }: Loose) =>
+  observe('undici:request:error', ({ request, error }) =>
     fetches.get(request)?.(error?.code === 'ECONNREFUSED' ? 'fail' : 'unknown', String(error?.message)),
   );
   replace(
     http.ServerResponse.prototype,
     '_storeHeader',
     (store) =>
-      function (this: Loose, firstLine, headers) {
+      function (
+        this: http.ServerResponse,
+        firstLine: string,
+        headers?: http.OutgoingHttpHeaders | string[] | string[][],
+      ) {
         const names = Array.isArray(headers) ? headers.flat() : Object.keys(headers ?? {});
-        const needsDate = this.sendDate === true && !names.some((name) => /^date$/i.test(name));
+        const needsDate = this.sendDate && !names.some((name) => /^date$/i.test(name));
         this.sendDate = false;
         store.call(
           this,
@@ -100,66 +114,74 @@ function installHttp(): void {
 // --- HTTP/2
 
 /** Of a session or a stream; a stream counts as idle when its whole connection is. */
-function setIdle(this: Loose, ms: number, listener?: Callback): object {
-  const socket = (this.session ?? this).socket;
-  if (this.destroyed !== true && socket?.stream !== undefined)
-    wireOf(socket.stream).setIdle(this, ms, listener);
+function setIdle(this: http2.Http2Session | http2.Http2Stream, ms: number, listener?: Callback): object {
+  const socket: (Socket & { readonly stream?: Socket }) | undefined = (
+    'session' in this ? this.session : this
+  )?.socket;
+  if (!this.destroyed && socket?.stream !== undefined) wireOf(socket.stream).setIdle(this, ms, listener);
   return this;
 }
 
-function adopt(session: Loose): void {
+function adopt(session: http2.Http2Session): void {
   const process = current();
   process.quietTurns = 3;
   const leftover = (): void => session.destroy();
   process.leftovers.add(leftover);
   session.once('close', () => process.leftovers.delete(leftover));
   session.setTimeout = setIdle;
-  replace(session, 'ping', (ping) => (...args) => {
-    const [then, sentMs] = [args.pop(), process.uptimeMs];
+  replace(session, 'ping', (ping) => (...args: unknown[]) => {
+    const [then, sentMs] = [args.pop() as Callback, process.uptimeMs];
     const answered: Callback = (error, _, payload) => then(error, process.uptimeMs - sentMs, payload);
     return ping.call(session, args[0] ?? Buffer.alloc(8), answered);
   });
 }
 
-function respondWithDate(this: object, headers: object, options: Loose): void {
+function respondWithDate(this: object, headers: object, options?: { readonly sendDate?: boolean }): void {
   const dated = options?.sendDate === false ? headers : { date: new Date().toUTCString(), ...headers };
   const { respond } = Object.getPrototypeOf(this);
   respond.call(this, dated, options);
 }
 
-function adoptServed(session: Loose): object {
+function adoptServed(session: http2.Http2Session): object {
   adopt(session);
   return session.prependListener('stream', (stream: object) =>
     Object.assign(stream, { respond: respondWithDate, setTimeout: setIdle }),
   );
 }
 
-function installHttp2(): void {
+function installHttp2(describe: GrpcDescriber): void {
   for (const name of ['createServer', 'createSecureServer'])
     replace(
       http2,
       name,
       (create) =>
-        (...args) =>
-          create(...args).on('session', adoptServed),
+        (...args: unknown[]) =>
+          (create(...args) as http2.Http2Server).on('session', adoptServed),
     );
   replace(
     http2,
     'performServerHandshake',
     (perform) =>
-      (...args) =>
-        adoptServed(perform(...args)),
+      (...args: unknown[]) =>
+        adoptServed(perform(...args) as http2.Http2Session),
   );
-  replace(http2, 'connect', (connect) => (...args) => {
-    const session = connect(...args);
+  replace(http2, 'connect', (connect) => (...args: unknown[]) => {
+    const session = connect(...args) as http2.ClientHttp2Session;
     adopt(session);
-    replace(session, 'request', (request) => (...given) => {
-      const stream = Object.assign(request.apply(session, given), { setTimeout: setIdle });
-      if (String(stream.sentHeaders['content-type']).startsWith('application/grpc')) followGrpc(stream);
+    replace(session, 'request', (request) => (...given: unknown[]) => {
+      const stream = Object.assign(request.apply(session, given) as http2.ClientHttp2Stream, {
+        setTimeout: setIdle,
+      });
+      if (String(stream.sentHeaders['content-type']).startsWith('application/grpc'))
+        followGrpc(stream, describe);
       else {
-        const { ':method': method, ':authority': host, ':path': path } = stream.sentHeaders;
+        const {
+          ':method': method,
+          ':authority': host,
+          ':path': path,
+        } = stream.sentHeaders as Record<string, string>;
         const end = beginCall(`${method} ${host}${path}`);
-        stream.once('response', (headers: Loose) => endByStatus(end, headers[':status']));
+        stream.once('response', (headers) => endByStatus(end, headers[':status']));
         stream.once('close', () => endByStatus(end, undefined));
       }
       return stream;
@@ -168,29 +190,33 @@ function installHttp2(): void {
   });
 }
 
-const etcdKinds = new Map(requestKinds.map((kind) => [rpcOf(kind).grpcPath, kind]));
 /** Cancelled, unknown, deadline exceeded, unavailable: the call may have had its effect. */
 const openCodes = new Set(['1', '2', '4', '14']);
 
 /** From its first message to its first answer: a stream would cover its lane for as long as it lives. */
-function followGrpc(stream: Loose): void {
-  const path: string = stream.sentHeaders[':path'];
-  const kind = etcdKinds.get(path);
+function followGrpc(stream: http2.ClientHttp2Stream, describe: GrpcDescriber): void {
+  const path = String(stream.sentHeaders[':path']);
   let end: EndCall | undefined;
   let asked: Buffer;
-  const once = (name: string, look: Callback): void => {
-    stream[name] = (...args: unknown[]) => {
+  const once = (name: 'write' | 'push', look: (bytes: Buffer) => unknown): void => {
+    stream[name] = (...args: unknown[]): boolean => {
       stream[name] = Object.getPrototypeOf(stream)[name];
-      if (args[0] !== null) look(args[0]);
-      return stream[name](...args);
+      if (args[0] !== null) look(args[0] as Buffer);
+      return Reflect.apply(stream[name], stream, args) as boolean;
     };
   };
   once(
     'write',
-    (bytes) => (end = beginCall(etcdWords(kind, (asked = bytes)) ?? path.replace(/^.*\.|^\//, ''))),
+    (bytes) => (end = beginCall(describe(path, (asked = bytes)) ?? path.replace(/^.*\.|^\//, ''))),
   );
-  once('push', (bytes) => end?.('ok', etcdWords(kind, asked, bytes) ?? 'ok'));
-  const onStatus = ({ 'grpc-status': code, 'grpc-message': message = '' }: Loose): void => {
+  once('push', (bytes) => end?.('ok', describe(path, asked, bytes) ?? 'ok'));
+  const onStatus = ({
+    'grpc-status': code,
+    'grpc-message': message = '',
+  }: {
+    'grpc-status'?: string;
+    'grpc-message'?: string;
+  }): void => {
     if (code !== undefined)
       end?.(code === '0' ? 'ok' : openCodes.has(code) ? 'unknown' : 'fail', message.replaceAll('%20', ' '));
   };
@@ -200,20 +226,7 @@ function followGrpc(stream: Loose): void {
     .on('close', () => end?.('unknown', 'no answer'));
 }
 
-/** Of the answer if there is one, else of the request. Null: not etcd's, or not whole. */
-function etcdWords(kind: RequestKind | undefined, asked: Buffer, answer?: Buffer): string | null {
-  if (kind === undefined) return null;
-  try {
-    const request = decodeRequest(kind, asked.subarray(prefixBytes));
-    if (!isJudged(request)) return null;
-    if (answer === undefined) return commandText(request);
-    return responseText(request, decodeResponse(kind, answer.subarray(prefixBytes)) as EtcdResponse);
-  } catch {
-    return null;
-  }
-}
-
-export function installCalls(): void {
+export function installCalls(describeGrpc: GrpcDescriber): void {
   installHttp();
-  installHttp2();
+  installHttp2(describeGrpc);
 }

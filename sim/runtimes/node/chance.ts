@@ -11,30 +11,29 @@ import os from 'node:os';
 import { promisify } from 'node:util';
 import v8 from 'node:v8';
 import zlib from 'node:zlib';
-import {
-  type Callback,
-  current,
-  currentOrNone,
-  fromOutside,
-  type Loose,
-  placeOf,
-  replace,
-  stir,
-} from './process.ts';
-import { leakWords } from './scenario.ts';
-import { addressOf } from './tcp.ts';
+import { type Callback, current, currentOrNone, fromOutside, placeOf, replace, stir } from './process.ts';
+import { leakWords } from './protocol.ts';
+import { addressOf } from '../../world/dns.ts';
 
 function fraction(): number {
   const random = currentOrNone()?.random;
   return random === undefined ? 0.5 : (random.below(2 ** 21) * 2 ** 32 + random.below(2 ** 32)) / 2 ** 53;
 }
 
-function fill(target: Loose, offset = 0, size = (target.length ?? target.byteLength) - offset): Loose {
-  const each = target.BYTES_PER_ELEMENT ?? 1;
+/** `offset` and `size` count elements. */
+function fill<Target extends ArrayBuffer | ArrayBufferView>(
+  target: Target,
+  offset = 0,
+  size?: number,
+): Target {
+  const view: ArrayBufferView & { readonly BYTES_PER_ELEMENT?: number } = ArrayBuffer.isView(target)
+    ? target
+    : new Uint8Array(target);
+  const each = view.BYTES_PER_ELEMENT ?? 1;
   const bytes = new Uint8Array(
-    target.buffer ?? target,
-    (target.byteOffset ?? 0) + offset * each,
-    size * each,
+    view.buffer,
+    view.byteOffset + offset * each,
+    (size ?? view.byteLength / each - offset) * each,
   );
   const { random } = current();
   for (let at = 0, word = 0; at < bytes.length; at++)
@@ -45,27 +44,27 @@ function fill(target: Loose, offset = 0, size = (target.length ?? target.byteLen
 /** RFC 9562, version 4. */
 function uuid(): string {
   const bytes = fill(Buffer.alloc(16));
-  bytes[6] = (bytes[6] & 0x0f) | 0x40;
-  bytes[8] = (bytes[8] & 0x3f) | 0x80;
+  bytes[6] = (bytes.readUInt8(6) & 0x0f) | 0x40;
+  bytes[8] = (bytes.readUInt8(8) & 0x3f) | 0x80;
   return bytes.toString('hex').replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
 }
 
 /** Returns its result, or hands it to a callback if the last argument is one. */
-function eitherWay(make: Callback): Callback {
-  return (...args) => {
-    if (typeof args.at(-1) !== 'function') return make(...args);
-    const result = make(...args.slice(0, -1));
-    return current().later(() => args.at(-1)(null, result));
+function eitherWay(make: (...args: never[]) => unknown): Callback {
+  return (...args: unknown[]) => {
+    if (typeof args.at(-1) !== 'function') return make(...(args as never[]));
+    const result = make(...(args.slice(0, -1) as never[]));
+    return current().later(() => (args.at(-1) as Callback)(null, result));
   };
 }
 
 function installRandom(): void {
   Math.random = fraction;
   for (const name of ['randomBytes', 'pseudoRandomBytes'])
-    replace(crypto, name, () => eitherWay((size) => fill(Buffer.alloc(size))));
+    replace(crypto, name, () => eitherWay((size: number) => fill(Buffer.alloc(size))));
   for (const name of ['randomFill', 'randomFillSync']) replace(crypto, name, () => eitherWay(fill));
   replace(crypto, 'randomInt', (real) =>
-    eitherWay((...bounds) => {
+    eitherWay((...bounds: [number] | [number, number]) => {
       // For what it throws.
       real(...bounds);
       const [low, high] = bounds.length === 1 ? [0, bounds[0]] : bounds;
@@ -73,23 +72,23 @@ function installRandom(): void {
     }),
   );
   for (const holder of [crypto, crypto.webcrypto]) replace(holder, 'randomUUID', () => uuid);
-  replace(crypto.webcrypto, 'getRandomValues', () => (target) => fill(target));
+  replace(crypto.webcrypto, 'getRandomValues', () => (target: ArrayBufferView) => fill(target));
   const keyed = ['generateKey', 'generateKeyPair', 'generatePrime'].flatMap((name) => [name, `${name}Sync`]);
   const others = ['createECDH', 'createDiffieHellman', 'createSign', 'sign', 'publicEncrypt'];
   for (const name of [...keyed, ...others]) warnOf(crypto, 'crypto', name);
   for (const name of ['generateKey', 'sign']) warnOf(crypto.subtle, 'crypto.subtle', name);
   const pair = (...args: unknown[]) =>
-    new Promise((resolve) => resolve((crypto as Loose).generateKeyPairSync(...args)));
+    new Promise((resolve) => resolve(Reflect.apply(crypto.generateKeyPairSync, crypto, args)));
   Object.assign(crypto.generateKeyPair, { [promisify.custom]: pair });
 }
 
 const warned = () => new Set<string>();
 
 function warnOf(holder: object, holderName: string, name: string): void {
-  replace(holder, name, (real) => (...args) => {
+  replace(holder, name, (real) => (...args: unknown[]) => {
     const process = current();
     if (!process.own(warned).has(name))
-      process.site.log(process, 'warning', `${holderName}.${name}${placeOf()} ${leakWords}`);
+      process.system.send.log('warning', `${holderName}.${name}${placeOf()} ${leakWords}`);
     process.own(warned).add(name);
     return real.apply(holder, args);
   });
@@ -109,12 +108,12 @@ function installThreadPool(): void {
     'generatePrime',
   ]) {
     if (!(name in crypto)) continue;
-    replace(crypto, name, (real) => (...args) => {
+    replace(crypto, name, (real) => (...args: unknown[]) => {
       if (typeof args.at(-1) !== 'function') return real(...args);
-      let done: Callback;
+      let done: (results: unknown[]) => void;
       const result = new Promise<unknown[]>((resolve) => (done = resolve));
       real(...args.slice(0, -1), (...results: unknown[]) => done(results));
-      return void fromOutside(result).then((results) => args.at(-1)(...results));
+      return void fromOutside(result).then((results) => (args.at(-1) as Callback)(...results));
     });
   }
   const { subtle } = crypto;
@@ -123,11 +122,11 @@ function installThreadPool(): void {
       subtle,
       name,
       (real) =>
-        (...args) =>
-          fromOutside(real.apply(subtle, args)),
+        (...args: unknown[]) =>
+          fromOutside(real.apply(subtle, args) as Promise<unknown>),
     );
   for (const name of ['Gzip', 'BrotliCompress', 'BrotliDecompress', 'ZstdCompress', 'ZstdDecompress']) {
-    const sample = (zlib as Loose)[`create${name}`]?.();
+    const sample = (Reflect.get(zlib, `create${name}`) as (() => { _handle: object }) | undefined)?.();
     if (sample !== undefined) compressInTurns(Object.getPrototypeOf(sample._handle));
   }
   installWebAssembly();
@@ -136,12 +135,16 @@ function installThreadPool(): void {
 /** `handles`: what all streams of one format work with. They are told at their start whom to call when a piece is done. */
 function compressInTurns(handles: object): void {
   const done = Symbol('done');
+  interface Handle {
+    [done]: Callback;
+    writeSync: Callback;
+  }
   replace(
     handles,
     'init',
     (init) =>
-      function (this: Loose, ...args) {
-        this[done] = args.find((each) => typeof each === 'function');
+      function (this: Handle, ...args: unknown[]) {
+        this[done] = args.find((each) => typeof each === 'function') as Callback;
         return init.apply(this, args);
       },
   );
@@ -149,23 +152,31 @@ function compressInTurns(handles: object): void {
     handles,
     'write',
     () =>
-      function (this: Loose, ...args) {
+      function (this: Handle, ...args: unknown[]) {
         this.writeSync(...args);
         current().later(() => this[done]());
       },
   );
 }
 
+/** Node's type definitions lack WebAssembly. */
+interface WebAssemblyApi {
+  readonly Module: new (source: ArrayBuffer) => object;
+  readonly Instance: new (module: object, imports: object) => object;
+  compile(source: ArrayBuffer): Promise<object>;
+  instantiate(source: ArrayBuffer, imports: object): Promise<object>;
+}
+
 /** Compiled at once, and once for all runs: every process that fetches brings the same parser. */
 function installWebAssembly(): void {
-  const { WebAssembly: wasm } = globalThis as Loose;
+  const wasm = Reflect.get(globalThis, 'WebAssembly') as WebAssemblyApi;
   const compiled = new Map<string, object>();
-  wasm.compile = async (source: Loose) => {
+  wasm.compile = async (source) => {
     const key = crypto.hash('sha1', new Uint8Array(source));
     if (!compiled.has(key)) compiled.set(key, new wasm.Module(source));
-    return compiled.get(key);
+    return compiled.get(key) as object;
   };
-  wasm.instantiate = async (source: Loose, imports: object) => {
+  wasm.instantiate = async (source, imports: object) => {
     if (source instanceof wasm.Module) return new wasm.Instance(source, imports);
     const module = await wasm.compile(source);
     return { module, instance: new wasm.Instance(module, imports) };
@@ -204,10 +215,10 @@ function installMachine(): void {
   });
   Object.assign(os, {
     hostname: () => currentOrNone()?.name ?? '',
-    uptime: () => current().machine.clock.nowNs() / 1e9,
+    uptime: () => current().nowNs / 1e9,
     networkInterfaces: () => ({
       lo: card('127.0.0.1', true),
-      eth0: card(addressOf(current().machine.number), false),
+      eth0: card(addressOf(current().spec.machine), false),
     }),
     cpus: () => [{ model: 'simulated', speed: 1000, times: { user: 0, nice: 0, sys: 0, idle: 0, irq: 0 } }],
     userInfo: () => ({ uid: 1000, gid: 1000, username: 'node', homedir: '/home', shell: null }),
@@ -233,7 +244,7 @@ export function installChance(): void {
     MessagePort.prototype,
     'postMessage',
     (post) =>
-      function (this: object, ...args) {
+      function (this: object, ...args: unknown[]) {
         stir();
         post.apply(this, args);
       },

@@ -1,106 +1,98 @@
 /**
- * Calls between two threads of which only one runs at a time. Who calls sleeps until the answer is there, and meanwhile answers what it is asked.
- *
- *     the caller     run on ------>             wake the story -> crash 4 ------>          <-- next in 300 ms            <-- done
- *     the programs             events ... ------^                          done --^                         events ... --^
- *
- * So a run of Node programs is synchronous, like every other, for those who shrink, fork and replay it, and a test's story and check stay closures.
+ * Synchronous calls between two threads, only one of which runs at a time. The caller blocks until the result
+ * arrives, and meanwhile serves the calls that the other thread makes.
  */
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
-import type { Loose } from './process.ts';
+import { createProxy, dispatch, type NamedCall } from './protocol.ts';
 
-/** Slots of the memory that both see. */
-const letters = 0;
-const signsOfLife = 1;
-const lookMs = 500;
+/** Slots of the shared memory. */
+const messageCount = 0;
+const heartbeatCount = 1;
+const slowFlag = 2;
+const pollMs = 500;
 
+/** What each thread gets to create its channel. */
 export interface ChannelEnd {
   readonly port: MessagePort;
   readonly shared: Int32Array;
 }
 
-type Letter =
-  | { readonly call: string; readonly args: unknown[] }
-  | { readonly result: unknown }
-  | { readonly error: Error };
+type Message = { readonly call: NamedCall } | { readonly result: unknown } | { readonly error: Error };
 
-/** `Other`: what the other thread can be asked. */
+/** `Other` has the methods that the other thread serves. */
 export class Channel<Other> {
-  /** What this one can be asked. */
-  served: Loose = {};
+  /** The methods that this thread serves. */
+  served: object = {};
+  /** The other thread's methods. */
+  readonly other = createProxy((call) => this.request(call)) as Other;
   private readonly end: ChannelEnd;
-  private readonly onSilence: (ms: number) => void;
+  /** Bound early, because the worker later patches `postMessage`. */
+  private readonly post: (message: Message) => void;
+  private readonly onSilence: (ms: number, isSlow: boolean) => void;
 
-  /** `onSilence`: told for how long the other has given no sign of life. */
-  constructor(end: ChannelEnd, onSilence: (ms: number) => void = () => undefined) {
+  /** `onSilence` is called during a long wait, with the time since the other thread's last heartbeat. */
+  constructor(end: ChannelEnd, onSilence: (ms: number, isSlow: boolean) => void = () => undefined) {
     this.end = end;
+    this.post = end.port.postMessage.bind(end.port);
     this.onSilence = onSilence;
   }
 
-  /** Its methods, as if it were here. */
-  readonly other = new Proxy(
-    {},
-    {
-      get:
-        (_, call: string) =>
-        (...args: unknown[]) =>
-          this.ask(call, args),
-    },
-  ) as Other;
-
-  private ask(call: string, args: unknown[]): unknown {
-    this.send({ call, args });
+  private request(call: NamedCall): unknown {
+    this.send({ call });
     for (;;) {
-      const letter = this.receive();
-      if ('result' in letter) return letter.result;
-      if ('error' in letter) throw Object.assign(new Error(), letter.error);
+      const message = this.receive();
+      if ('result' in message) return message.result;
+      if ('error' in message) throw Object.assign(new Error(), message.error);
       try {
-        this.send({ result: this.served[letter.call](...letter.args) });
+        this.send({ result: dispatch(this.served, message.call) });
       } catch (error) {
         this.fail(error);
       }
     }
   }
 
-  /** Answers for ever; here a method may wait. */
+  /** Serves forever. Here a method may return a Promise. */
   async serve(): Promise<never> {
     for (;;) {
-      const letter = this.receive();
+      const message = this.receive();
       try {
-        if ('call' in letter) this.send({ result: await this.served[letter.call](...letter.args) });
+        if ('call' in message) this.send({ result: await dispatch(this.served, message.call) });
       } catch (error) {
         this.fail(error);
       }
     }
   }
 
-  /** The other's call throws this. */
+  /** Makes the other thread's call throw an error with the same name, message and stack. */
   fail(error: unknown): void {
     const { name, message, stack = '' } = error instanceof Error ? error : new Error(String(error));
     this.send({ error: { name, message, stack } });
   }
 
-  showLife(): void {
-    Atomics.add(this.end.shared, signsOfLife, 1);
+  /** Reports that this thread is busy but not stuck. `isSlow` announces a long wait for the next heartbeat. */
+  heartbeat(isSlow = false): void {
+    Atomics.store(this.end.shared, slowFlag, Number(isSlow));
+    Atomics.add(this.end.shared, heartbeatCount, 1);
   }
 
-  private send(letter: Letter): void {
-    const { port, shared } = this.end;
-    // oxlint-disable-next-line unicorn/require-post-message-target-origin
-    port.postMessage(letter);
-    Atomics.add(shared, letters, 1);
-    Atomics.notify(shared, letters);
+  private send(message: Message): void {
+    this.post(message);
+    Atomics.add(this.end.shared, messageCount, 1);
+    Atomics.notify(this.end.shared, messageCount);
   }
 
-  private receive(): Letter {
+  private receive(): Message {
     const { port, shared } = this.end;
     for (let silentMs = 0; ;) {
-      const [count, signs] = [Atomics.load(shared, letters), Atomics.load(shared, signsOfLife)];
+      const [messages, heartbeats] = [
+        Atomics.load(shared, messageCount),
+        Atomics.load(shared, heartbeatCount),
+      ];
       const received = receiveMessageOnPort(port);
       if (received !== undefined) return received.message;
-      if (Atomics.wait(shared, letters, count, lookMs) !== 'timed-out') continue;
-      silentMs = Atomics.load(shared, signsOfLife) === signs ? silentMs + lookMs : 0;
-      this.onSilence(silentMs);
+      if (Atomics.wait(shared, messageCount, messages, pollMs) !== 'timed-out') continue;
+      silentMs = Atomics.load(shared, heartbeatCount) === heartbeats ? silentMs + pollMs : 0;
+      this.onSilence(silentMs, Atomics.load(shared, slowFlag) === 1);
     }
   }
 }

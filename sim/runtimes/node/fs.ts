@@ -7,26 +7,81 @@
  * own, on these calls.
  */
 import { EventEmitter } from 'node:events';
-import real from 'node:fs';
+import real, { type PathLike } from 'node:fs';
+import { constants as system } from 'node:os';
 import { posix } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
-import { fileError, type FileSystem, type OpenFile } from './files.ts';
-import { type Callback, Exit, type Hold, type Loose, type NodeProcess, refusal } from './process.ts';
+import { getSystemErrorMap, promisify, types } from 'node:util';
+import type { DiskErrorCode } from '../../../core/ports.ts';
+import type { FileSystem } from '../../world/disk/filesystem.ts';
+import { type Callback, type Hold, type NodeProcess, refusal } from './process.ts';
+import { createProxy, dispatch } from './protocol.ts';
 import { abortError } from './time.ts';
+
+/** The methods of the machine's filesystem that take and return only data. */
+type Files = Omit<FileSystem, 'lower' | 'watchers' | 'sync'>;
+
+/** The options of all calls. */
+interface Options {
+  readonly encoding?: BufferEncoding;
+  readonly flag?: string | number;
+  readonly mode?: number;
+  readonly flush?: boolean;
+  readonly signal?: AbortSignal;
+  readonly throwIfNoEntry?: boolean;
+  readonly recursive?: boolean;
+  readonly withFileTypes?: boolean;
+  readonly force?: boolean;
+  readonly persistent?: boolean;
+  readonly fd?: PathOrFile;
+}
+
+type OptionsOrEncoding = Options | BufferEncoding | null | undefined;
+type PathOrFile = PathLike | number | { readonly fd: number };
+
+/** The part of a buffer that `read` or `write` uses, and the position in the file. */
+interface Span {
+  readonly offset?: number;
+  readonly length?: number;
+  readonly position?: number | bigint;
+}
+
+/** `ENOENT: no such file or directory, open '/data/x'`, with Node's fields. */
+export function fileError(code: keyof typeof system.errno, syscall: string, path?: string): Error {
+  const errno = -system.errno[code];
+  const message = `${code}: ${getSystemErrorMap().get(errno)?.[1]}, ${syscall}${path === undefined ? '' : ` '${path}'`}`;
+  return Object.assign(new Error(message), { errno, code, syscall, path });
+}
+
+function filesOf(process: NodeProcess): Files {
+  return createProxy((call) => {
+    const result = process.system.call.file(call);
+    if ('value' in result) return result.value;
+    throw fileError(result.code, result.syscall, result.path);
+  }) as Files;
+}
 
 const { O_RDONLY, O_WRONLY, O_RDWR, O_CREAT, O_EXCL, O_TRUNC, O_APPEND, O_SYNC, S_IFDIR, S_IFREG } =
   real.constants;
 
 function flagsOf(flags: string | number): number {
   if (typeof flags === 'number') return flags;
-  const letters: Loose = { w: O_CREAT | O_TRUNC, a: O_CREAT | O_APPEND, x: O_EXCL, s: O_SYNC };
+  const letters: Record<string, number> = {
+    w: O_CREAT | O_TRUNC,
+    a: O_CREAT | O_APPEND,
+    x: O_EXCL,
+    s: O_SYNC,
+  };
   const access = flags.includes('+') ? O_RDWR : flags.includes('r') ? O_RDONLY : O_WRONLY;
-  return flags.split('').reduce((all, letter) => all | letters[letter], access);
+  return flags.split('').reduce((all, letter) => all | (letters[letter] ?? 0), access);
 }
 
-const optionsOf = (given: Loose): Loose => (typeof given === 'string' ? { encoding: given } : (given ?? {}));
+const optionsOf = (given: OptionsOrEncoding): Options =>
+  typeof given === 'string' ? { encoding: given } : (given ?? {});
+
+const descriptorOf = (file: PathOrFile | undefined): number | undefined =>
+  typeof file === 'number' ? file : (file as { readonly fd?: number } | undefined)?.fd;
 
 function bytesOf(data: unknown, encoding?: BufferEncoding): Buffer {
   if (ArrayBuffer.isView(data)) return Buffer.from(data.buffer, data.byteOffset, data.byteLength);
@@ -36,13 +91,12 @@ function bytesOf(data: unknown, encoding?: BufferEncoding): Buffer {
 }
 
 /** Of `read` and `write`: `(bytes, offset, length, position)` or `(bytes, options)`. Position -1: where the file stands. */
-function spanOf(view: unknown, [first, ...rest]: Loose[]): [Buffer, number] {
-  const given =
-    typeof first === 'object' && first !== null
-      ? [first.offset, first.length, first.position]
-      : [first, ...rest];
-  const offset = given[0] ?? 0;
-  return [bytesOf(view).subarray(offset, offset + (given[1] ?? Infinity)), Number(given[2] ?? -1)];
+function spanOf(view: unknown, [first, length, position]: unknown[]): [Buffer, number] {
+  const span = (
+    typeof first === 'object' && first !== null ? first : { offset: first, length, position }
+  ) as Span;
+  const offset = span.offset ?? 0;
+  return [bytesOf(view).subarray(offset, offset + (span.length ?? Infinity)), Number(span.position ?? -1)];
 }
 
 /** Yields nothing between two system calls, and a path to wait for its sync. */
@@ -50,73 +104,59 @@ type Steps<Result = void> = Generator<string | undefined, Result>;
 
 /** Every public method is the function of `fs` by that name. */
 class Calls {
-  readonly #files: FileSystem;
+  readonly #files: Files;
   readonly #process: NodeProcess;
-  #lastDescriptor = 16;
+  /** The descriptors that were opened with O_SYNC. */
+  readonly #synchronous = new Set<number>();
 
-  constructor(files: FileSystem, process: NodeProcess) {
+  constructor(files: Files, process: NodeProcess) {
     this.#files = files;
     this.#process = process;
   }
 
-  #path(path: Loose): string {
+  #path(path: PathLike): string {
     const text = path instanceof URL ? fileURLToPath(path) : Buffer.isBuffer(path) ? path.toString() : path;
     if (text === '') throw fileError('ENOENT', 'open', text);
-    return posix.resolve(this.#process.api.cwd(), text);
+    return posix.resolve(this.#process.api.cwd?.() ?? '/', text);
   }
 
-  #file(descriptor: number, syscall: string, forbidden = -1): OpenFile {
-    const file = this.#files.open.get(descriptor);
-    if (file === undefined || (file.flags & 3) === forbidden) throw fileError('EBADF', syscall);
-    return file;
-  }
-
-  open(name: Loose, how?: string | number, mode?: number): number {
-    const [files, path, flags] = [this.#files, this.#path(name), flagsOf(how ?? 'r')];
-    if (flags & O_CREAT && (flags & O_EXCL || files.find(path) === null)) {
-      files.create(path, false, 'open');
-      if (typeof mode === 'number') this.chmod(path, mode & ~0o022);
-    }
-    const { size } = files.entry(path, 'open', (flags & 3) === O_RDONLY ? undefined : false);
-    if (flags & O_TRUNC && size > 0) files.truncate(path, 0);
-    files.open.set(++this.#lastDescriptor, { path, position: 0, flags });
-    return this.#lastDescriptor;
+  open(name: PathLike, how?: string | number, mode?: number): number {
+    const flags = flagsOf(how ?? 'r');
+    const has = (flag: number): boolean => (flags & flag) !== 0;
+    const descriptor = this.#files.open(this.#path(name), {
+      read: !has(O_WRONLY),
+      write: has(O_WRONLY | O_RDWR),
+      append: has(O_APPEND),
+      create: has(O_CREAT),
+      exclusive: has(O_EXCL),
+      truncate: has(O_TRUNC),
+      mode: typeof mode === 'number' ? mode & 0o7755 : undefined,
+    });
+    if (has(O_SYNC)) this.#synchronous.add(descriptor);
+    return descriptor;
   }
 
   close(descriptor: number): void {
-    if (descriptor > 2) this.#file(descriptor, 'close');
-    this.#files.open.delete(descriptor);
+    if (descriptor > 2) this.#files.close(descriptor);
+    this.#synchronous.delete(descriptor);
   }
 
   read(descriptor: number, view: unknown, ...where: unknown[]): number {
-    const file = this.#file(descriptor, 'read', O_WRONLY);
     const [into, position] = spanOf(view, where);
-    const count = this.#files
-      .read(file.path, position < 0 ? file.position : position, into.length)
-      .copy(into);
-    if (position < 0) file.position += count;
-    return count;
+    return bytesOf(this.#files.read(descriptor, into.length, position)).copy(into);
   }
 
-  *write(descriptor: number, data: unknown, ...where: Loose[]): Steps<number> {
+  *write(descriptor: number, data: unknown, ...where: unknown[]): Steps<number> {
     const [bytes, position] =
       typeof data === 'string'
-        ? [bytesOf(data, where[1]), typeof where[0] === 'number' ? where[0] : -1]
+        ? [bytesOf(data, where[1] as BufferEncoding), typeof where[0] === 'number' ? where[0] : -1]
         : spanOf(data, where);
     if (descriptor === 1 || descriptor === 2) {
-      this.#process.api[descriptor === 1 ? 'stdout' : 'stderr'].write(bytes);
+      this.#process.api[descriptor === 1 ? 'stdout' : 'stderr']?.write(bytes);
       return bytes.length;
     }
-    const file = this.#file(descriptor, 'write', O_RDONLY);
-    const at =
-      file.flags & O_APPEND
-        ? this.#files.entry(file.path, 'write').size
-        : position < 0
-          ? file.position
-          : position;
-    this.#files.write(file.path, at, bytes);
-    if (position < 0) file.position = at + bytes.length;
-    if (file.flags & O_SYNC) yield file.path;
+    this.#files.write(descriptor, new Uint8Array(bytes), position);
+    if (this.#synchronous.has(descriptor)) yield* this.fsync(descriptor);
     return bytes.length;
   }
 
@@ -125,31 +165,32 @@ class Calls {
   }
 
   *fsync(descriptor: number): Steps {
-    if (descriptor > 2) yield this.#file(descriptor, 'fsync').path;
+    if (descriptor > 2) yield this.#files.pathOf(descriptor, 'fsync');
   }
 
   fdatasync(descriptor: number): Steps {
     return this.fsync(descriptor);
   }
 
-  readFile(name: Loose, options: Loose): Buffer | string {
+  readFile(name: PathOrFile, options: OptionsOrEncoding): Buffer | string {
     const { encoding, flag, signal } = optionsOf(options);
     if (signal?.aborted === true) throw abortError(signal);
-    const given = typeof name === 'number' ? name : name?.fd;
-    const descriptor = given ?? this.open(name, flag);
-    const file = this.#file(descriptor, 'read', O_WRONLY);
-    if (given === undefined) this.close(descriptor);
-    const bytes = this.#files.read(file.path, file.position);
-    file.position += bytes.length;
-    return encoding ? bytes.toString(encoding) : bytes;
+    const given = descriptorOf(name);
+    const descriptor = given ?? this.open(name as PathLike, flag);
+    try {
+      const bytes = bytesOf(this.#files.read(descriptor));
+      return encoding ? bytes.toString(encoding) : bytes;
+    } finally {
+      if (given === undefined) this.close(descriptor);
+    }
   }
 
-  *writeFile(name: Loose, data: unknown, options?: Loose): Steps {
+  *writeFile(name: PathOrFile, data: unknown, options?: OptionsOrEncoding): Steps {
     const { encoding, flag = 'w', mode, flush, signal } = optionsOf(options);
     if (signal?.aborted === true) throw abortError(signal);
     const bytes = bytesOf(data, encoding);
-    const given = typeof name === 'number' ? name : name?.fd;
-    const descriptor = given ?? this.open(name, flag, mode);
+    const given = descriptorOf(name);
+    const descriptor = given ?? this.open(name as PathLike, flag, mode);
     try {
       yield;
       yield* this.write(descriptor, bytes);
@@ -159,29 +200,28 @@ class Calls {
     }
   }
 
-  appendFile(name: Loose, data: unknown, options: Loose): Steps {
+  appendFile(name: PathOrFile, data: unknown, options: OptionsOrEncoding): Steps {
     return this.writeFile(name, data, { flag: 'a', ...optionsOf(options) });
   }
 
-  copyFile(from: Loose, to: Loose, mode = 0): Steps {
+  copyFile(from: PathLike, to: PathLike, mode = 0): Steps {
     return this.writeFile(to, this.readFile(from, null), {
       flag: mode & real.constants.COPYFILE_EXCL ? 'wx' : 'w',
     });
   }
 
-  truncate(name: Loose, size = 0): void {
+  truncate(name: PathLike, size = 0): void {
     this.#files.truncate(this.#path(name), size);
   }
 
   ftruncate(descriptor: number, size?: number): void {
-    this.truncate(this.#file(descriptor, 'ftruncate').path, size);
+    this.truncate(this.#files.pathOf(descriptor, 'ftruncate'), size);
   }
 
-  stat(name: Loose, options?: Loose): object | undefined {
+  stat(name: PathLike, options?: Options): object | undefined {
     const path = this.#path(name);
     if (options?.throwIfNoEntry === false && this.#files.find(path) === null) return undefined;
-    const { isDirectory, size } = this.#files.entry(path, 'stat');
-    const { ino, mode, mtimeMs } = this.#files.attributesOf(path);
+    const { isDirectory, size, ino, mode, mtimeMs } = this.#files.stat(path);
     const times = ['atime', 'mtime', 'ctime', 'birthtime'].flatMap((each) => [
       [each, new Date(mtimeMs)],
       [`${each}Ms`, mtimeMs],
@@ -199,56 +239,52 @@ class Calls {
     return Object.setPrototypeOf({ ...fields, ...Object.fromEntries(times) }, real.Stats.prototype);
   }
 
-  lstat(name: Loose, options: Loose): object | undefined {
+  lstat(name: PathLike, options?: Options): object | undefined {
     return this.stat(name, options);
   }
 
   fstat(descriptor: number): object | undefined {
-    return this.stat(this.#file(descriptor, 'fstat').path);
+    return this.stat(this.#files.pathOf(descriptor, 'fstat'));
   }
 
-  access(name: Loose): void {
-    this.#files.entry(this.#path(name), 'access');
+  access(name: PathLike): void {
+    this.#files.require(this.#path(name), 'access');
   }
 
-  realpath(name: Loose): string {
+  realpath(name: PathLike): string {
     this.access(name);
     return this.#path(name);
   }
 
-  readlink(name: Loose): never {
+  readlink(name: PathLike): never {
     throw fileError('EINVAL', 'readlink', this.realpath(name));
   }
 
-  chmod(name: Loose, mode: number | string): void {
-    this.#files.attributesOf(this.realpath(name)).mode =
-      (typeof mode === 'string' ? parseInt(mode, 8) : mode) & 0o7777;
+  chmod(name: PathLike, mode: number | string): void {
+    this.#files.setAttributes(this.#path(name), {
+      mode: (typeof mode === 'string' ? parseInt(mode, 8) : mode) & 0o7777,
+    });
   }
 
   fchmod(descriptor: number, mode: number): void {
-    this.chmod(this.#file(descriptor, 'fchmod').path, mode);
+    this.chmod(this.#files.pathOf(descriptor, 'fchmod'), mode);
   }
 
-  chown(name: Loose): void {
+  chown(name: PathLike): void {
     this.access(name);
   }
 
-  utimes(name: Loose, _: unknown, modified: Date | number): void {
-    this.#files.attributesOf(this.realpath(name)).mtimeMs =
-      Number(modified) * (modified instanceof Date ? 1 : 1000);
+  utimes(name: PathLike, _: unknown, modified: Date | number): void {
+    this.#files.setAttributes(this.#path(name), {
+      mtimeMs: Number(modified) * (modified instanceof Date ? 1 : 1000),
+    });
   }
 
-  mkdir(name: Loose, options?: Loose): string | undefined {
+  mkdir(name: PathLike, options?: Options): string | undefined {
     const path = this.#path(name);
-    if (options?.recursive !== true) {
-      this.#files.create(path, true, 'mkdir');
-      return undefined;
-    }
-    if (this.#files.find(path)?.isDirectory === true) return undefined;
-    const first =
-      this.#files.find(posix.dirname(path)) === null ? this.mkdir(posix.dirname(path), options) : path;
-    this.mkdir(path);
-    return first;
+    if (options?.recursive === true) return this.#files.makeDirectories(path) ?? undefined;
+    this.#files.makeDirectory(path);
+    return undefined;
   }
 
   mkdtemp(prefix: string): string {
@@ -262,18 +298,20 @@ class Calls {
     return name;
   }
 
-  readdir(name: Loose, options?: Loose): Loose[] {
+  readdir(name: PathLike, options?: Options): unknown[] {
     const folder = this.#path(name);
-    return this.#files.list(folder).flatMap((each) => {
+    const names = this.#files.list(folder);
+    if (options?.recursive !== true && options?.withFileTypes !== true) return names;
+    return names.flatMap((each) => {
       const isDirectory = this.#files.find(posix.join(folder, each))?.isDirectory === true;
       const below =
         isDirectory && options?.recursive === true ? this.readdir(posix.join(folder, each), options) : [];
-      if (options?.withFileTypes !== true) return [each, ...below.map((inner) => `${each}/${inner}`)];
-      return [new (real.Dirent as Loose)(each, isDirectory ? 2 : 1, folder), ...below];
+      if (options?.withFileTypes !== true) return [each, ...below.map((inner) => `${each}/${String(inner)}`)];
+      return [Reflect.construct(real.Dirent, [each, isDirectory ? 2 : 1, folder]), ...below];
     });
   }
 
-  opendir(path: Loose, options?: object): object {
+  opendir(path: PathLike, options?: object): object {
     const entries = this.readdir(path, { ...options, withFileTypes: true });
     const [readSync, closeSync] = [() => entries.shift() ?? null, () => undefined];
     const later = (work: Callback) => async (then?: Callback) =>
@@ -290,19 +328,19 @@ class Calls {
     };
   }
 
-  rename(from: Loose, to: Loose): void {
+  rename(from: PathLike, to: PathLike): void {
     this.#files.rename(this.#path(from), this.#path(to));
   }
 
-  unlink(name: Loose): void {
+  unlink(name: PathLike): void {
     this.#files.remove(this.#path(name), false);
   }
 
-  rmdir(name: Loose): void {
+  rmdir(name: PathLike): void {
     this.#files.remove(this.#path(name), true);
   }
 
-  rm(name: Loose, options?: Loose): void {
+  rm(name: PathLike, options?: Options): void {
     const path = this.#path(name);
     const entry = this.#files.find(path);
     if (entry === null && options?.force === true) return;
@@ -312,12 +350,12 @@ class Calls {
   }
 }
 
-function* stepsOf(calls: Loose, name: string, args: readonly unknown[]): Steps<unknown> {
-  const result = calls[name](...args);
-  return result?.[Symbol.toStringTag] === 'Generator' ? yield* result : result;
+function* stepsOf(calls: Calls, name: string, args: readonly unknown[]): Steps<unknown> {
+  const result = dispatch(calls, [name, args]);
+  return types.isGeneratorObject(result) ? yield* result as Steps<unknown> : result;
 }
 
-function atOnce(files: FileSystem, steps: Steps<unknown>): unknown {
+function atOnce(files: Files, steps: Steps<unknown>): unknown {
   for (let step = steps.next(); ; step = steps.next()) {
     if (step.done === true) return step.value;
     if (step.value !== undefined) files.syncNow(step.value);
@@ -325,21 +363,22 @@ function atOnce(files: FileSystem, steps: Steps<unknown>): unknown {
 }
 
 function inTurns(
-  files: FileSystem,
   process: NodeProcess,
   steps: Steps<unknown>,
   then: Callback,
   failed: Error | null = null,
 ): void {
   if (process.isOver) return;
-  const goOn = (error?: Error): void => inTurns(files, process, steps, then, error);
+  const goOn = (error?: Error): void => inTurns(process, steps, then, error);
   try {
     const step = failed === null ? steps.next() : steps.throw(failed);
     if (step.done === true) process.later(() => then(null, step.value));
     else if (step.value === undefined) process.later(goOn);
     else {
-      const synced = process.awaited(goOn);
-      files.sync(step.value, (error) => process.post(() => synced(error)));
+      const synced = process.awaited((code: DiskErrorCode | null) =>
+        goOn(code === null ? undefined : fileError(code, 'fsync')),
+      );
+      process.system.send.sync(step.value, process.registerOnce(synced));
     }
   } catch (error) {
     process.later(() => then(error));
@@ -347,113 +386,132 @@ function inTurns(
 }
 
 /** The module's members that are no calls as they are, the others refused. */
-function refusedOf(module: Loose, prefix: string): Loose {
-  const isCall = (name: string): boolean => /^[a-z]/.test(name) && typeof module[name] === 'function';
+function refusedOf(module: object, prefix: string): Record<string, unknown> {
+  const isCall = (name: string, value: unknown): boolean =>
+    /^[a-z]/.test(name) && typeof value === 'function';
   return Object.fromEntries(
-    Object.keys(module).map((name) => [name, isCall(name) ? refusal(prefix + name) : module[name]]),
+    Object.entries(module).map(([name, value]) => [
+      name,
+      isCall(name, value) ? refusal(prefix + name) : value,
+    ]),
   );
 }
 
+/** Makes a call by name, in its Promise form. */
+type PromisedCall = (name: string, ...args: unknown[]) => Promise<unknown>;
+
+/** These calls also return their buffer. */
+const countNames: Readonly<Record<string, string>> = {
+  read: 'bytesRead',
+  write: 'bytesWritten',
+  writev: 'bytesWritten',
+};
+
 /** `node:fs` of one process. */
-export function fsOf(files: FileSystem, process: NodeProcess): Loose {
+export function fsOf(process: NodeProcess): object {
+  const files = filesOf(process);
   const calls = new Calls(files, process);
   const fs = refusedOf(real, 'fs.');
-  const promises = (fs.promises = refusedOf(real.promises, 'fs.promises.'));
+  const promises = refusedOf(real.promises, 'fs.promises.');
+  const withCallback = (name: string, ...args: unknown[]): void => {
+    const then = typeof args.at(-1) === 'function' ? (args.pop() as Callback) : () => undefined;
+    if (name === 'read' && !ArrayBuffer.isView(args[1]))
+      args.splice(1, 0, (args[1] as { buffer?: unknown } | undefined)?.buffer ?? Buffer.alloc(16_384));
+    inTurns(
+      process,
+      stepsOf(calls, name, args),
+      name in countNames ? (error, bytes) => then(error, bytes, args[1]) : then,
+    );
+  };
+  const promised: PromisedCall = (name, ...args) =>
+    new Promise((resolve, reject) =>
+      withCallback(name, ...args, (error: Error | null, result: unknown, buffer: unknown) => {
+        const count = countNames[name];
+        if (error === null) resolve(count === undefined ? result : { [count]: result, buffer });
+        else reject(error);
+      }),
+    );
   for (const name of Object.getOwnPropertyNames(Calls.prototype).slice(1)) {
-    const count = { read: 'bytesRead', write: 'bytesWritten', writev: 'bytesWritten' }[name];
-    fs[`${name}Sync`] = (...args: unknown[]) => {
-      if (process.isOver) throw new Exit();
-      return atOnce(files, stepsOf(calls, name, args));
-    };
-    const call = (fs[name] = (...args: Loose[]): void => {
-      const then = typeof args.at(-1) === 'function' ? args.pop() : () => undefined;
-      if (name === 'read' && !ArrayBuffer.isView(args[1]))
-        args.splice(1, 0, args[1]?.buffer ?? Buffer.alloc(16_384));
-      inTurns(
-        files,
-        process,
-        stepsOf(calls, name, args),
-        count === undefined ? then : (error, bytes) => then(error, bytes, args[1]),
-      );
+    fs[`${name}Sync`] = (...args: unknown[]) => atOnce(files, stepsOf(calls, name, args));
+    fs[name] = Object.assign(withCallback.bind(null, name), {
+      [promisify.custom]: promised.bind(null, name),
     });
-    const promised = (...args: unknown[]) =>
-      new Promise((resolve, reject) =>
-        call(...args, (error: Error | null, result: unknown, buffer: unknown) =>
-          error === null
-            ? resolve(count === undefined ? result : { [count]: result, buffer })
-            : reject(error),
-        ),
-      );
-    Object.assign(call, { [promisify.custom]: promised });
-    if (name in promises) promises[name] = promised;
+    if (name in promises) promises[name] = promised.bind(null, name);
   }
-  const own = { ...fs };
-  promises.open = async (...args: unknown[]) => handleOf(own, fs, await promisify(own.open)(...args));
-  for (const name of ['realpath', 'realpathSync']) fs[name].native = fs[name];
-  for (const name of ['ReadStream', 'WriteStream']) {
-    const Stream = (real as Loose)[name];
-    fs[name] = fs[`File${name}`] = function (this: object, path: unknown, options: Loose) {
-      return Stream.call(this, path, { fs, ...optionsOf(options), fd: options?.fd?.fd ?? options?.fd });
+  for (const call of [fs['realpath'], fs['realpathSync']]) Object.assign(call as object, { native: call });
+  for (const name of ['ReadStream', 'WriteStream'] as const) {
+    const Stream = function (this: object, path: unknown, given: OptionsOrEncoding): unknown {
+      const options = optionsOf(given);
+      return Reflect.apply(real[name], this, [path, { fs, ...options, fd: descriptorOf(options.fd) }]);
     };
-    fs[name].prototype = Stream.prototype;
-    fs[`create${name}`] = (path: unknown, options: unknown) => new fs[name](path, options);
+    fs[name] = fs[`File${name}`] = Object.assign(Stream, { prototype: real[name].prototype });
+    fs[`create${name}`] = (...args: unknown[]): unknown => Reflect.construct(fs[name] as Callback, args);
   }
-  fs.existsSync = (path: unknown) =>
+  promises['open'] = async (...args: unknown[]) =>
+    handleOf(promised, fs, (await promised('open', ...args)) as number);
+  const existsSync = (path: PathLike): boolean =>
     Boolean(path) && calls.stat(path, { throwIfNoEntry: false }) !== undefined;
-  fs.exists = (path: unknown, then: Callback) => process.later(() => then(fs.existsSync(path)));
-  fs.watch = (path: unknown, ...rest: Loose[]) => watcherOf(files, process, calls.realpath(path), rest);
-  return fs;
+  return Object.assign(fs, {
+    promises,
+    existsSync,
+    exists: (path: PathLike, then: Callback) => process.later(() => then(existsSync(path))),
+    watch: (path: PathLike, options?: Options, listener: unknown = options) =>
+      watcherOf(process, calls.realpath(path), options, listener),
+  });
 }
 
-/** A `FileHandle`. `calls` are the module's as they were before any library replaced them. */
-function handleOf(calls: Loose, fs: Loose, fd: number): object {
-  const handle: Loose = {
+const handleCalls =
+  'read write writev readFile writeFile appendFile fsync fdatasync fstat ftruncate fchmod'.split(' ');
+
+/** A `FileHandle`. It uses `call`, because a library may have replaced the functions of `fs`. */
+function handleOf(call: PromisedCall, fs: object, fd: number): object {
+  const createStream = (name: string, options: object): unknown =>
+    dispatch(fs, [name, [null, { ...options, fd }]]);
+  // It may be closed twice.
+  const close = () => call('close', fd).catch(() => undefined);
+  return {
     fd,
-    createReadStream: (options: object) => fs.createReadStream(null, { ...options, fd }),
-    createWriteStream: (options: object) => fs.createWriteStream(null, { ...options, fd }),
+    createReadStream: (options: object) => createStream('createReadStream', options),
+    createWriteStream: (options: object) => createStream('createWriteStream', options),
     readLines: (options: object) =>
-      createInterface({ input: handle.createReadStream(options), crlfDelay: Infinity }),
-    // It may be closed twice.
-    close: () => new Promise((resolve) => calls.close(fd, () => resolve(undefined))),
-    [Symbol.asyncDispose]: () => handle.close(),
+      createInterface({
+        input: createStream('createReadStream', options) as real.ReadStream,
+        crlfDelay: Infinity,
+      }),
+    close,
+    [Symbol.asyncDispose]: close,
+    ...Object.fromEntries(handleCalls.map((name) => [name.replace(/^f/, ''), call.bind(null, name, fd)])),
   };
-  for (const name of [
-    'read',
-    'write',
-    'writev',
-    'readFile',
-    'writeFile',
-    'appendFile',
-    'fsync',
-    'fdatasync',
-    'fstat',
-    'ftruncate',
-    'fchmod',
-  ])
-    handle[name.replace(/^f/, '')] = (...args: unknown[]) => promisify(calls[name])(fd, ...args);
-  return handle;
 }
 
 function watcherOf(
-  files: FileSystem,
   process: NodeProcess,
   watched: string,
-  [options, listener = options]: Loose[],
+  options: Options | undefined,
+  listener: unknown,
 ): object {
   const hold: Hold = { what: 'operation' };
-  const tell = (event: string, path: string): void => {
+  const watcher = new EventEmitter();
+  const onChange = process.register((event: string, path: string) => {
     const isBelow =
       options?.recursive === true ? path.startsWith(`${watched}/`) : posix.dirname(path) === watched;
-    const name = isBelow ? posix.relative(watched, path) : posix.basename(path);
     if (isBelow || path === watched)
-      process.post(() => files.watchers.has(tell) && watcher.emit('change', event, name), 50_000);
-  };
-  const watcher: Loose = Object.assign(new EventEmitter(), {
+      watcher.emit('change', event, isBelow ? posix.relative(watched, path) : posix.basename(path));
+  });
+  let isOpen = true;
+  process.system.send.watchFiles(onChange);
+  if (typeof listener === 'function') watcher.on('change', listener as Callback);
+  if (options?.persistent !== false) process.holds.add(hold);
+  return Object.assign(watcher, {
     ref: () => (process.holds.add(hold), watcher),
     unref: () => (process.holds.delete(hold), watcher),
-    close: () => files.watchers.delete(tell) && watcher.unref().emit('close'),
+    close(): void {
+      if (!isOpen) return;
+      isOpen = false;
+      process.system.send.unwatchFiles(onChange);
+      process.unregister(onChange);
+      process.holds.delete(hold);
+      watcher.emit('close');
+    },
   });
-  files.watchers.add(tell);
-  if (typeof listener === 'function') watcher.on('change', listener);
-  return options?.persistent === false ? watcher : watcher.ref();
 }

@@ -6,33 +6,35 @@
  */
 import asyncHooks from 'node:async_hooks';
 import { Console } from 'node:console';
+import { webcrypto } from 'node:crypto';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { EventEmitter } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
+import type * as NodeFs from 'node:fs';
 import Module, { createRequire, isBuiltin } from 'node:module';
 import { constants } from 'node:os';
 import { isAbsolute, posix, resolve as absolute } from 'node:path';
-import thread from 'node:process';
+import thread, { nextTick } from 'node:process';
 import { Readable, Writable } from 'node:stream';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { formatWithOptions, parseEnv } from 'node:util';
+import { formatWithOptions, parseArgs, parseEnv } from 'node:util';
 import { compileFunction } from 'node:vm';
 import type { LogLevel } from '../../../core/ports.ts';
+import { UsageError } from '../../base/usage_error.ts';
+import { msg, type StructuredMessage } from '../../base/message.ts';
 import { bundle, isCommonJs } from './bundler.ts';
-import { fileError, type FileSystem } from './files.ts';
-import { fsOf } from './fs.ts';
+import { Mounts, packageOf } from './files.ts';
+import { fileError, fsOf } from './fs.ts';
 import {
   type Callback,
   current,
   currentOrNone,
   Exit,
-  type Loose,
   type NodeProcess,
   refusal,
   showLife,
 } from './process.ts';
-import { ProgramsError } from './scenario.ts';
-import { timerFunctions, timerPromises } from './time.ts';
+import { clearMarks, timerFunctions, timerPromises } from './time.ts';
 
 const requireReal = createRequire(import.meta.url);
 
@@ -50,17 +52,22 @@ const resolvedNames = new Map<string, string>();
 const withOwnImport = (code: string): string =>
   code.replace(/(?<![.\w$'"`])import(?=\((?![^()\n]*\)\s*\{))/g, '__load');
 
-/** `loaded`: the modules in ESM that a process has. Throws ProgramsError if it can't be bundled. */
+/** `loaded`: the modules in ESM that a process has. Throws UsageError if it can't be bundled. */
 export function compiled(file: string, loaded: ReadonlySet<string> = new Set()): Callback {
   const known = compiledFiles.get(file) ?? [];
   const fitting = known.find(({ met, without }) =>
     met.every((each) => loaded.has(each) === without.has(each)),
   );
   if (fitting !== undefined) return fitting.run;
-  const made = isCommonJs(file) ? { run: compileAlone(file), met: [] } : compileBundle(file, loaded);
-  compiledFiles.set(file, [...known, { ...made, without: new Set(loaded) }]);
-  showLife();
-  return made.run;
+  // Bundling in the middle of a turn does not count against the turn's time limit.
+  showLife(true);
+  try {
+    const made = isCommonJs(file) ? { run: compileAlone(file), met: [] } : compileBundle(file, loaded);
+    compiledFiles.set(file, [...known, { ...made, without: new Set(loaded) }]);
+    return made.run;
+  } finally {
+    showLife();
+  }
 }
 
 function compileAlone(file: string): Callback {
@@ -69,16 +76,19 @@ function compileAlone(file: string): Callback {
       `${file.replace(/.*node_modules[\\/]/, '')} is a native add-on, which can't be simulated: take a package in pure JavaScript`,
     );
   const text = readFileSync(file, 'utf8');
-  if (file.endsWith('.json')) return (_exports, _require, module) => (module.exports = JSON.parse(text));
+  if (file.endsWith('.json'))
+    return (_exports, _require, module) => ((module as LoadedModule).exports = JSON.parse(text));
   return compileFunction(withOwnImport(text), parameters, { filename: file }) as Callback;
 }
 
 function compileBundle(file: string, loaded: ReadonlySet<string>) {
   const bundled = bundle({ file, target: 'program', loaded: [...loaded] });
-  if ('error' in bundled) throw new ProgramsError(`${file} can't be bundled: ${bundled.error}`);
+  if ('error' in bundled) throw new UsageError(`${file} can't be bundled: ${bundled.error}`);
   // As a module, for only then does Node read its source map.
   const make = (sort: string) => {
-    const module: Loose = new Module(file);
+    const module = new Module(file) as Module & {
+      _compile(code: string, file: string, format: string): void;
+    };
     const head = `module.exports = ${sort} (${parameters.join()}) { 'use strict'; {`;
     module._compile(`${head}\n${bundled.code}\n}}`, `${file}.bundle.cjs`, 'commonjs');
     return { run: module.exports as Callback, met: bundled.imported, module };
@@ -97,58 +107,56 @@ export interface Start {
   readonly program: string;
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string>>;
-  readonly files: FileSystem;
+}
+
+/** What a program knows as `module`. */
+interface LoadedModule {
+  exports: object;
+  /** A Promise if the module has a top-level await. */
+  done?: unknown;
+  loaded?: boolean;
 }
 
 class Modules {
+  readonly mounts: Mounts;
   private readonly process: NodeProcess;
   private readonly start: Start;
-  private readonly cache: Record<string, Loose> = {};
+  private readonly cache: Record<string, LoadedModule> = {};
   private readonly loadedEsm = new Set<string>();
-  private readonly builtins = new Map<string, unknown>();
+  private readonly builtins = new Map<string, object>();
 
   constructor(process: NodeProcess, start: Start) {
     this.process = process;
     this.start = start;
+    this.mounts = new Mounts(process.system.send.mount);
+    this.mounts.add('/app', packageOf(start.program));
+  }
+
+  get fs(): typeof NodeFs {
+    return this.builtin('fs') as typeof NodeFs;
   }
 
   /** `file` is real. */
-  module(file: string, parent: object | null = null): Loose {
-    const filename = this.start.files.mounts.seenAs(file);
-    if (filename in this.cache) return this.cache[filename];
+  module(file: string, parent: object | null = null): LoadedModule {
+    const filename = this.mounts.seenAs(file);
+    const cached = this.cache[filename];
+    if (cached !== undefined) return cached;
     const run = compiled(file, this.loadedEsm);
     const path = posix.dirname(filename);
-    const module: Loose = (this.cache[filename] = {
-      id: filename,
-      filename,
-      path,
-      parent,
-      exports: {},
-      children: [],
-      paths: [],
-    });
-    module.require = this.requireFrom(file, module);
+    const module: LoadedModule = (this.cache[filename] = { exports: {} });
+    const require = this.requireFrom(file, module);
+    Object.assign(module, { id: filename, filename, path, parent, children: [], paths: [], require });
     const link = {
       give: (of: string, all: object) => this.register(of, all),
       main: (all: object) => namespaces.add((module.exports = all)),
       isEsm: (all: object) => namespaces.has(all),
       // The bundler's paths are real, even where they begin with /app.
-      load: (name: string): unknown =>
-        isAbsolute(name) ? this.module(name, module).exports : module.require(name),
+      load: (name: string): unknown => (isAbsolute(name) ? this.module(name, module).exports : require(name)),
       meta: (of: string) => this.metaOf(of),
     };
     try {
       const load = (name: unknown) => this.import(String(name), file);
-      module.done = run.call(
-        module.exports,
-        module.exports,
-        module.require,
-        module,
-        filename,
-        path,
-        link,
-        load,
-      );
+      module.done = run.call(module.exports, module.exports, require, module, filename, path, link, load);
     } catch (error) {
       delete this.cache[filename];
       throw error;
@@ -158,26 +166,31 @@ class Modules {
   }
 
   private register(file: string, exports: object): void {
-    const { process, cache, start } = this;
-    const filename = start.files.mounts.seenAs(file);
+    const { process, cache } = this;
+    const filename = this.mounts.seenAs(file);
     if (this.loadedEsm.has(file))
-      process.site.missed(
-        process,
-        `${filename} would be there twice, by a computed import() and by a plain one: import it at the top`,
+      process.system.send.notSimulated(
+        msg(
+          'node/module-loaded-twice',
+          '{machine}: {filename} would be loaded twice, by a computed import() and by a static one: import it at the top',
+          { machine: process.name, filename },
+        ),
       );
     this.loadedEsm.add(file);
-    namespaces.add(((cache[filename] ??= {}).exports = exports));
+    namespaces.add(((cache[filename] ??= { exports }).exports = exports));
   }
 
   private async import(name: string, from: string): Promise<object> {
-    const module = isBuiltin(name) ? { exports: this.builtin(name) } : this.module(this.resolve(name, from));
+    const module: LoadedModule = isBuiltin(name)
+      ? { exports: this.builtin(name) }
+      : this.module(this.resolve(name, from));
     await module.done;
     return namespaces.has(module.exports) ? module.exports : { ...module.exports, default: module.exports };
   }
 
   private realOf(name: string): string {
     const path = name.startsWith('file:') ? fileURLToPath(name) : name;
-    return this.start.files.mounts.realOf(path) ?? path;
+    return this.mounts.realOf(path) ?? path;
   }
 
   private resolve(name: string, from: string): string {
@@ -191,14 +204,9 @@ class Modules {
     return resolvedNames.get(key) as string;
   }
 
-  private requireFrom(file: string, parent: object | null): Loose {
-    const {
-      cache,
-      start: {
-        program,
-        files: { mounts },
-      },
-    } = this;
+  private requireFrom(file: string, parent: object | null) {
+    const { cache, mounts } = this;
+    const { program } = this.start;
     const require = (name: string): unknown =>
       isBuiltin(name) ? this.builtin(name) : this.module(this.resolve(name, file), parent).exports;
     const resolve = (name: string): string =>
@@ -207,7 +215,7 @@ class Modules {
   }
 
   private metaOf(file: string): object {
-    const filename = this.start.files.mounts.seenAs(file);
+    const filename = this.mounts.seenAs(file);
     const resolve = (name: string): string => pathToFileURL(this.requireFrom(file, null).resolve(name)).href;
     return {
       url: pathToFileURL(filename).href,
@@ -219,20 +227,20 @@ class Modules {
     };
   }
 
-  builtin(asked: string): Loose {
+  builtin(asked: string): object {
     const name = asked.replace(/^node:/, '');
     if (!this.builtins.has(name)) this.builtins.set(name, this.makeBuiltin(name));
-    return this.builtins.get(name);
+    return this.builtins.get(name) as object;
   }
 
-  private makeBuiltin(name: string): unknown {
+  private makeBuiltin(name: string): object {
     const { process } = this;
-    if (name === 'process' || name === 'console') return process.own(globalsOf).get(name);
-    if (name === 'fs') return fsOf(this.start.files, process);
-    if (name === 'fs/promises') return this.builtin('fs').promises;
+    if (name === 'process' || name === 'console') return process.own(globalsOf).get(name) as object;
+    if (name === 'fs') return fsOf(process);
+    if (name === 'fs/promises') return this.fs.promises;
     if (name === 'timers') return { ...timerFunctions, promises: timerPromises };
     if (name === 'timers/promises') return { ...timerPromises };
-    const real = requireReal(`node:${name}`);
+    const real: object = requireReal(`node:${name}`);
     if (name === 'module')
       return {
         ...real,
@@ -248,11 +256,11 @@ class Modules {
   }
 }
 
-const ownMachine = 'give that program a machine of its own';
+const ownMachine = msg('node/advice-own-machine', 'give that program a machine of its own');
 
 /** What a program's copy of one of Node's modules has in place of the real thing. */
-function differences(name: string, real: Loose, process: NodeProcess): object {
-  const refused = (instead: string, names = Object.keys(real)): object =>
+function differences(name: string, real: object, process: NodeProcess): object {
+  const refused = (instead: StructuredMessage, names = Object.keys(real)): object =>
     Object.fromEntries(names.map((each) => [each, refusal(`${name}.${each}`, instead)]));
   switch (name) {
     case 'child_process':
@@ -261,23 +269,23 @@ function differences(name: string, real: Loose, process: NodeProcess): object {
       return refused(ownMachine, ['fork']);
     case 'worker_threads':
       return {
-        ...refused('do that work in the main thread', ['Worker']),
+        ...refused(msg('node/advice-main-thread', 'do that work in the main thread'), ['Worker']),
         isMainThread: true,
         threadId: 0,
         parentPort: null,
         workerData: null,
       };
     case 'dgram':
-      return refused('machines speak TCP');
+      return refused(msg('node/advice-tcp', 'use TCP'));
     case 'sqlite':
-      return refused('it would write to the real disk', ['DatabaseSync']);
+      return refused(msg('node/advice-real-disk', 'it would write to the real disk'), ['DatabaseSync']);
     case 'tty':
       return { isatty: () => false };
     case 'crypto':
-      return { getRandomValues: real.webcrypto.getRandomValues };
+      return { getRandomValues: webcrypto.getRandomValues.bind(webcrypto) };
     case 'util':
       return {
-        parseArgs: (config: object) => real.parseArgs({ args: process.api.argv.slice(2), ...config }),
+        parseArgs: (config: object) => parseArgs({ args: process.api.argv?.slice(2), ...config }),
       };
     case 'async_hooks':
       return { AsyncLocalStorage: OwnStorage };
@@ -319,28 +327,29 @@ class OwnStorage extends asyncHooks.AsyncLocalStorage<unknown> {
 /** Gives the process a signal, in its turn. */
 export function signal(process: NodeProcess, name: NodeJS.Signals): void {
   const number = constants.signals[name];
-  if (name === 'SIGKILL' || process.api.emit(name, name, number) !== true)
-    process.site.exited(process, 128 + number);
+  if (name === 'SIGKILL' || !process.api.emit(name, name, number)) process.end(128 + number);
 }
 
 function outputOf(process: NodeProcess, fd: number, level: LogLevel): Writable {
-  let rest = '';
-  process.atEnd.add(() => rest !== '' && process.site.log(process, level, rest));
   const write = (bytes: Buffer, _: string, then: () => void): void => {
-    const lines = (rest + bytes.toString()).split('\n');
-    rest = lines.pop() ?? '';
-    for (const line of lines) process.site.log(process, level, line);
+    process.system.send.print(level, bytes.toString());
     then();
   };
   return Object.assign(new Writable({ write }), { fd, isTTY: false, _isStdio: true });
 }
 
-function furnish(process: NodeProcess, modules: Modules, { program, args, env, files }: Start): void {
-  const { api, machine } = process;
-  const { version, versions, release, features, config, nextTick } = thread as Loose;
+function furnish(process: NodeProcess, modules: Modules, { program, args, env }: Start): void {
+  const { api, spec } = process;
+  const pid = 1000 * spec.machine + spec.incarnation;
+  const variables = { HOSTNAME: process.name, HOME: '/home', ...env };
+  const exit = (code = api.exitCode): never => {
+    process.exit(Number(code ?? 0));
+    throw new Exit();
+  };
+  const { version, versions, release, features, config } = thread;
   const memory = { rss: 2 ** 26, heapTotal: 2 ** 25, heapUsed: 2 ** 24, external: 0, arrayBuffers: 0 };
   const hrtime = ([seconds, ns] = [0, 0]): number[] => {
-    const sinceNs = machine.clock.nowNs() - seconds * 1e9 - ns;
+    const sinceNs = process.nowNs - seconds * 1e9 - ns;
     return [Math.floor(sinceNs / 1e9), sinceNs % 1e9];
   };
   let folder = '/app';
@@ -349,21 +358,18 @@ function furnish(process: NodeProcess, modules: Modules, { program, args, env, f
     { version, versions, release, features, config, nextTick, platform: 'linux', arch: 'x64', title: 'node' },
     {
       [Symbol.toStringTag]: 'process',
-      env: new Proxy(
-        { HOSTNAME: process.name, HOME: '/home', ...env },
-        { set: (all, name, value) => Reflect.set(all, name, String(value)) },
-      ),
-      argv: ['/usr/bin/node', files.mounts.seenAs(program), ...args],
+      env: new Proxy(variables, { set: (all, name, value) => Reflect.set(all, name, String(value)) }),
+      argv: ['/usr/bin/node', modules.mounts.seenAs(program), ...args],
       execPath: '/usr/bin/node',
       execArgv: [],
-      pid: 1000 * machine.number + machine.incarnation,
+      pid,
       ppid: 1,
       stdin: Readable.from([]),
       stdout: outputOf(process, 1, 'info'),
       stderr: outputOf(process, 2, 'error'),
       cwd: () => folder,
-      chdir: (to: string) => void (folder = modules.builtin('fs').realpathSync(to)),
-      hrtime: Object.assign(hrtime, { bigint: () => BigInt(machine.clock.nowNs()) }),
+      chdir: (to: string) => void (folder = modules.fs.realpathSync(to)),
+      hrtime: Object.assign(hrtime, { bigint: () => BigInt(process.nowNs) }),
       uptime: () => process.uptimeMs / 1000,
       memoryUsage: Object.assign(() => ({ ...memory }), { rss: () => memory.rss }),
       cpuUsage: () => ({ user: 0, system: 0 }),
@@ -374,16 +380,16 @@ function furnish(process: NodeProcess, modules: Modules, { program, args, env, f
       setSourceMapsEnabled: () => undefined,
       getBuiltinModule: (name: string) => (isBuiltin(name) ? modules.builtin(name) : undefined),
       loadEnvFile: (path = '.env') =>
-        Object.assign(api.env, parseEnv(modules.builtin('fs').readFileSync(path, 'utf8')), { ...api.env }),
-      emitWarning: (warning: Loose) => process.site.log(process, 'warning', String(warning)),
-      dlopen: refusal('a native add-on', 'take a package in pure JavaScript'),
-      abort: () => api.exit(134),
-      exit(code = api.exitCode): never {
-        process.exit(Number(code ?? 0));
-        throw new Exit();
-      },
-      kill(pid: number, name: NodeJS.Signals | 0 = 'SIGTERM'): boolean {
-        if (pid !== api.pid) throw fileError('ESRCH', 'kill');
+        Object.assign(variables, parseEnv(modules.fs.readFileSync(path, 'utf8')), { ...variables }),
+      emitWarning: (warning: string | Error) => process.system.send.log('warning', String(warning)),
+      dlopen: refusal(
+        'process.dlopen',
+        msg('node/advice-pure-javascript', 'use a package in pure JavaScript'),
+      ),
+      abort: () => exit(134),
+      exit,
+      kill(target: number, name: NodeJS.Signals | 0 = 'SIGTERM'): boolean {
+        if (target !== pid) throw fileError('ESRCH', 'kill');
         if (name !== 0) process.later(() => signal(process, name), 0);
         return true;
       },
@@ -391,19 +397,28 @@ function furnish(process: NodeProcess, modules: Modules, { program, args, env, f
   );
 }
 
+/** Returns undefined if `fields` is absent or has a circular reference. */
+function jsonOf(fields: object | undefined): string | undefined {
+  try {
+    return JSON.stringify(fields, (_, value: unknown) => (typeof value === 'bigint' ? String(value) : value));
+  } catch {
+    return undefined;
+  }
+}
+
 function consoleOf(process: NodeProcess): object {
   const line =
     (level: LogLevel) =>
     (...args: unknown[]): void => {
       const fields = args.find((each): each is object => typeof each === 'object' && each !== null);
-      process.site.log(process, level, formatWithOptions({ breakLength: Infinity }, ...args), fields);
+      process.system.send.log(level, formatWithOptions({ breakLength: Infinity }, ...args), jsonOf(fields));
     };
   const [log, begun] = [line('info'), new Map<string, number>()];
   const time = (label = 'default'): void => void begun.set(label, process.uptimeMs);
   const timeLog = (label = 'default'): void =>
     log(`${label}: ${(process.uptimeMs - (begun.get(label) ?? 0)).toFixed(3)}ms`);
   const levels = { log, info: log, debug: log, warn: line('warning'), error: line('error') };
-  return Object.assign(new Console(process.api.stdout, process.api.stderr), levels, {
+  return Object.assign(new Console(process.api.stdout as Writable, process.api.stderr), levels, {
     Console,
     time,
     timeLog,
@@ -413,7 +428,9 @@ function consoleOf(process: NodeProcess): object {
 
 // --- globals
 
-const realm: Loose = globalThis;
+type Properties = Record<PropertyKey, unknown>;
+
+const realm: Properties = globalThis;
 const globalsOf = () => new Map<PropertyKey, unknown>();
 const modulesOf = new WeakMap<NodeProcess, Modules>();
 const separated = new Set<PropertyKey>();
@@ -440,7 +457,7 @@ function separate(name: PropertyKey, otherwise?: () => unknown): void {
  * another copy of themselves, and from Node 22 on undici would find Node's, with one pool and one timer for all machines and all runs.
  */
 function globalOf(process: NodeProcess): object {
-  const put = (own: Loose, name: string | symbol): boolean => {
+  const put = (own: Properties, name: string | symbol): boolean => {
     if (typeof name === 'symbol') return true;
     separate(name);
     process.own(globalsOf).set(name, own[name]);
@@ -448,19 +465,23 @@ function globalOf(process: NodeProcess): object {
   };
   const shared = (name: string | symbol): unknown =>
     typeof name === 'string' || name === Symbol.toStringTag ? realm[name] : undefined;
-  return new Proxy({} as Loose, {
-    get: (own, name) => (Object.hasOwn(own, name) ? own[name] : shared(name)),
-    has: (own, name) => name in own || shared(name) !== undefined,
-    set: (own, name, value) => Reflect.set(own, name, value) && put(own, name),
-    defineProperty: (own, name, descriptor) =>
-      Reflect.defineProperty(own, name, descriptor) && put(own, name),
-    deleteProperty: (own, name) => Reflect.deleteProperty(own, name) && put(own, name),
-  });
+  return new Proxy<Properties>(
+    {},
+    {
+      get: (own, name) => (Object.hasOwn(own, name) ? own[name] : shared(name)),
+      has: (own, name) => name in own || shared(name) !== undefined,
+      set: (own, name, value) => Reflect.set(own, name, value) && put(own, name),
+      defineProperty: (own, name, descriptor) =>
+        Reflect.defineProperty(own, name, descriptor) && put(own, name),
+      deleteProperty: (own, name) => Reflect.deleteProperty(own, name) && put(own, name),
+    },
+  );
 }
 
 /** Node's own `fetch` is undici, too, but one for all: its pools and timers would be shared between machines. */
-function undiciOf(process: NodeProcess): Loose {
-  return modulesOf.get(process)?.module(requireReal.resolve('undici/index-fetch.js')).exports;
+function undiciOf(process: NodeProcess): Properties | undefined {
+  return modulesOf.get(process)?.module(requireReal.resolve('undici/index-fetch.js')).exports as
+    Properties | undefined;
 }
 
 /** Node stamps events and files by a clock that it keeps to itself. An event gets its time when it is first asked for it. */
@@ -472,7 +493,7 @@ function stampWithMachinesTime(): void {
       return stamps.get(this);
     },
   });
-  realm.File = new Proxy(realm.File, {
+  realm['File'] = new Proxy(File, {
     construct: (Real, [parts, name, options], target) =>
       Reflect.construct(
         Real,
@@ -482,10 +503,52 @@ function stampWithMachinesTime(): void {
   });
 }
 
-/** Returns what undoes, between two runs, what programs commonly set for all. */
-export function installGlobals(): () => void {
-  realm.BroadcastChannel = refusal('BroadcastChannel');
-  realm.Atomics.waitAsync = refusal('Atomics.waitAsync', 'wait with a timer');
+/** Keeps runs apart in what programs commonly set for the whole thread, such as implicit globals. */
+export class SharedGlobals {
+  private readonly initialNames = new Set(Object.keys(realm));
+  private readonly restoreInitial = this.save();
+  /** By session. */
+  private readonly restorers = new Map<number, () => void>();
+  private session: number | null = null;
+
+  switchTo(session: number | null): void {
+    if (session === this.session) return;
+    const restore = this.save();
+    if (this.session !== null) this.restorers.set(this.session, restore);
+    this.session = session;
+    (this.restorers.get(session ?? -1) ?? this.restoreInitial)();
+    clearMarks();
+  }
+
+  discard(session: number): void {
+    this.switchTo(null);
+    this.restorers.delete(session);
+  }
+
+  /** Removes the added globals. Returns a function that restores them and the settings. */
+  private save(): () => void {
+    const names = Object.keys(realm).filter((name) => !this.initialNames.has(name) && !separated.has(name));
+    const added = names.map((name) => [name, realm[name]] as const);
+    const stacks = {
+      stackTraceLimit: Error.stackTraceLimit,
+      prepareStackTrace: Reflect.get(Error, 'prepareStackTrace'),
+    };
+    const { defaultMaxListeners } = EventEmitter;
+    for (const name of names) delete realm[name];
+    return () => {
+      for (const [name, value] of added) if (!separated.has(name)) realm[name] = value;
+      Object.assign(Error, stacks);
+      Object.assign(EventEmitter, { defaultMaxListeners });
+    };
+  }
+}
+
+/** Gives each process its own globals. */
+export function installGlobals(): SharedGlobals {
+  realm['BroadcastChannel'] = refusal('BroadcastChannel');
+  Object.assign(Atomics, {
+    waitAsync: refusal('Atomics.waitAsync', msg('node/advice-timer', 'wait with a timer')),
+  });
   stampWithMachinesTime();
   for (const name of ['process', 'console', 'global', 'globalThis']) separate(name);
   for (const name of ['fetch', 'Headers', 'Request', 'Response', 'FormData', 'WebSocket'])
@@ -493,16 +556,7 @@ export function installGlobals(): () => void {
   // For `path.resolve`.
   const folder = thread.cwd();
   thread.cwd = () => currentOrNone()?.api.cwd?.() ?? folder;
-  const [names, { stackTraceLimit, prepareStackTrace }, { defaultMaxListeners }] = [
-    new Set(Object.keys(realm)),
-    Error as Loose,
-    EventEmitter,
-  ];
-  return () => {
-    for (const name of Object.keys(realm)) if (!names.has(name) && !separated.has(name)) delete realm[name];
-    Object.assign(Error, { stackTraceLimit, prepareStackTrace });
-    Object.assign(EventEmitter, { defaultMaxListeners });
-  };
+  return new SharedGlobals();
 }
 
 /** Runs the program's first module, in the first turn of its process. */

@@ -15,42 +15,42 @@ import thread from 'node:process';
 import timers from 'node:timers';
 import { inspect } from 'node:util';
 import { nsPerMs } from '../../../core/limits.ts';
-import type { LogLevel } from '../../../core/ports.ts';
-import type { VirtualMachine } from '../../run/machine.ts';
-import type { AnyWorld } from '../../run/world.ts';
-import type { RandomStream } from '../../world/random.ts';
+import { locate } from '../../run/location.ts';
+import { msg, type StructuredMessage } from '../../base/message.ts';
+import { RandomStream } from '../../world/random.ts';
+import {
+  type CallbackId,
+  createProxy,
+  type NamedCall,
+  type ProcessSpec,
+  withoutForeignFrames,
+  type WorldCalls,
+} from './protocol.ts';
+import type { Located, SystemCalls } from './system_calls.ts';
 
-/** What stands in for Node takes whatever Node takes, in all its overloads. */
-// oxlint-disable-next-line typescript/no-explicit-any
-export type Loose = any;
-export type Callback = (...args: Loose[]) => Loose;
-
-/** Beyond the kinds of events that a cluster has. */
-export const ProgramEvent = {
-  /** target machine, a trace row of its cause, payload Turn; it waits while the process is paused */
-  turn: 200,
-  /** payload a function: what kernels and the run itself do */
-  task: 201,
-} as const;
+/** A function of the program or of Node, whose arguments are only passed on. */
+export type Callback = (...args: unknown[]) => unknown;
 
 export interface Turn {
   readonly process: NodeProcess;
   readonly work: () => unknown;
 }
 
-/** What processes need of their run. */
-export interface Site {
-  readonly world: AnyWorld;
-  /** Machines by the names that programs know them by. */
-  readonly hosts: ReadonlyMap<string, readonly number[]>;
-  after(delayNs: number, task: () => void): void;
-  /** A line on its lane. `fields`: the object that was logged with it. */
-  log(process: NodeProcess, level: LogLevel, text: string, fields?: object): void;
-  /** It asked for what a simulation has not. */
-  missed(process: NodeProcess, sentence: string): void;
-  /** It has ended by itself. `thrown`: what nobody caught. */
-  exited(process: NodeProcess, code: number, thrown?: Error): void;
+/** Two ways to make the same calls in the world's thread. */
+export interface Remote<Calls> {
+  /** Adds the call to the batch. It does nothing once the process has ended. */
+  readonly send: {
+    readonly [Name in keyof Calls]: Calls[Name] extends (...args: infer Args) => unknown
+      ? (...args: Args) => void
+      : never;
+  };
+  /** Waits for the result. It throws `Exit` once the process has ended. */
+  readonly call: Calls;
 }
+
+/** The members of a program's `process` that the runtime reads. A built-in program has none of them. */
+export type ProcessApi = EventEmitter &
+  Partial<Pick<NodeJS.Process, 'exitCode' | 'cwd' | 'argv' | 'stdout' | 'stderr'>>;
 
 /** Keeps a process alive, as a timer or a socket does in Node. */
 export interface Hold {
@@ -66,19 +66,20 @@ export class Exit extends Error {}
 const operationNs = 100_000;
 
 export class NodeProcess {
-  readonly site: Site;
-  readonly machine: VirtualMachine;
+  readonly spec: ProcessSpec;
+  readonly system = this.remote<SystemCalls>();
   readonly name: string;
   readonly random: RandomStream;
   /** On its machine's clock. */
   readonly startedNs: number;
+  /** The machine's clocks during the current turn. */
+  nowNs: number;
+  wallMs = 0;
   /** What the program knows as `process`. */
-  readonly api: Loose = new EventEmitter();
+  readonly api: ProcessApi = new EventEmitter();
   readonly holds = new Set<Hold>();
   /** Done once, when the present turn is quiet. */
   readonly whenQuiet: (() => void)[] = [];
-  /** What the kernel does when it ends. */
-  readonly atEnd = new Set<(lostPower: boolean) => void>();
   /** What Node would not let go of by itself: done in a last turn. */
   readonly leftovers = new Set<() => void>();
   /** Turns of Node's loop without news after which it is quiet. HTTP/2 does work of its own between them. */
@@ -91,22 +92,61 @@ export class NodeProcess {
   private isExiting = false;
   private readonly delays: RandomStream;
   private readonly belongings = new Map<unknown, unknown>();
+  private readonly world: WorldCalls;
+  private readonly batch: NamedCall[] = [];
+  private readonly callbacks = new Map<number, (...args: never) => unknown>();
+  private lastCallback = 0;
 
-  constructor(site: Site, machine: VirtualMachine) {
-    this.site = site;
-    this.machine = machine;
-    this.name = site.world.nameOf(machine.number);
-    this.random = site.world.random.fork(`program/${this.name}/${machine.incarnation}`);
+  constructor(spec: ProcessSpec, nowNs: number, world: WorldCalls) {
+    this.spec = spec;
+    this.world = world;
+    this.name = spec.name;
+    this.random = new RandomStream(spec.randomPath);
     this.delays = this.random.fork('delays');
-    this.startedNs = machine.clock.nowNs();
+    this.startedNs = this.nowNs = nowNs;
   }
 
   get uptimeMs(): number {
-    return (this.machine.clock.nowNs() - this.startedNs) / nsPerMs;
+    return (this.nowNs - this.startedNs) / nsPerMs;
   }
 
-  get wallMs(): number {
-    return Number(this.machine.clock.wallNs() / BigInt(nsPerMs));
+  /** Returns a typed view of the calls that the process was started with. */
+  remote<Calls>(): Remote<Calls> {
+    return {
+      send: createProxy((call) => void (this.isOver || this.batch.push(call))),
+      call: createProxy((call) => {
+        if (this.isOver) throw new Exit();
+        return this.world.systemCall(this.takeBatch(), call);
+      }),
+    } as Remote<Calls>;
+  }
+
+  takeBatch(): NamedCall[] {
+    return this.batch.splice(0);
+  }
+
+  /** Lets the world's thread call a function, until `unregister`. */
+  register<Args extends readonly unknown[]>(callback: (...args: Args) => unknown): CallbackId<Args> {
+    this.callbacks.set(++this.lastCallback, callback);
+    return this.lastCallback as CallbackId<Args>;
+  }
+
+  /** Lets the world's thread call a function once. */
+  registerOnce<Args extends readonly unknown[]>(callback: (...args: Args) => unknown): CallbackId<Args> {
+    const id: CallbackId<Args> = this.register((...args: Args) => {
+      this.unregister(id);
+      callback(...args);
+    });
+    return id;
+  }
+
+  unregister(id: number): void {
+    this.callbacks.delete(id);
+  }
+
+  invoke(id: number, args: readonly unknown[]): void {
+    const callback = this.callbacks.get(id);
+    if (callback !== undefined) Reflect.apply(callback, undefined, args);
   }
 
   /** What `make` makes for it, once. */
@@ -116,28 +156,20 @@ export class NodeProcess {
   }
 
   /** The same, called in the asynchronous context of now. */
-  bound<Work extends Callback>(work: Work): Work {
-    return this.keepsContext ? (AsyncResource.bind(work) as Work) : work;
-  }
-
-  /** A turn of its own for this, unless the process ends before. */
-  post(work: () => unknown, delayNs = 0, cause = this.machine.cause): void {
-    if (this.isOver) return;
-    const { scheduler } = this.site.world;
-    const turn: Turn = { process: this, work };
-    scheduler.schedule(scheduler.nowNs + delayNs, ProgramEvent.turn, this.machine.number, cause, 0, turn);
+  bound<Args extends unknown[], Result>(work: (...args: Args) => Result): (...args: Args) => Result {
+    return this.keepsContext ? AsyncResource.bind(work) : work;
   }
 
   /** Begins what takes a moment, as on Node's thread pool: two of them end in any order, and the process lives until then. */
   later(work: () => unknown, delayNs = operationNs + this.delays.exponential(operationNs)): void {
-    this.post(this.awaited(work), delayNs);
+    this.system.send.post(this.registerOnce(this.awaited(work)), delayNs);
   }
 
   /** The process lives until this is called. */
-  awaited(work: Callback): Callback {
+  awaited<Args extends unknown[]>(work: (...args: Args) => unknown): (...args: Args) => void {
     const hold: Hold = { what: 'operation' };
     this.holds.add(hold);
-    return this.bound((...args) => {
+    return this.bound((...args: Args) => {
       this.holds.delete(hold);
       work(...args);
     });
@@ -155,7 +187,7 @@ export class NodeProcess {
     if (this.isOver) return;
     try {
       this.api.emit('uncaughtExceptionMonitor', error, origin);
-      if (this.api.emit('uncaughtException', error, origin) !== true) this.exit(1, asError(error));
+      if (!this.api.emit('uncaughtException', error, origin)) this.exit(1, asError(error));
     } catch (again) {
       this.exit(7, asError(again));
     }
@@ -164,7 +196,7 @@ export class NodeProcess {
   onUnhandled(reason: unknown, promise: Promise<unknown>): void {
     if (this.isOver) return;
     this.attempt(() => {
-      if (this.api.emit('unhandledRejection', reason, promise) !== true)
+      if (!this.api.emit('unhandledRejection', reason, promise))
         this.onUncaught(reason, 'unhandledRejection');
     });
   }
@@ -172,7 +204,7 @@ export class NodeProcess {
   /** Nothing keeps it alive. */
   runOut(): void {
     if (this.isLoading) this.exit(13, new Error('a top-level await waits for what can never come'));
-    else this.exit(this.api.exitCode ?? 0);
+    else this.exit(Number(this.api.exitCode ?? 0));
   }
 
   exit(code: number, thrown?: Error): void {
@@ -183,14 +215,26 @@ export class NodeProcess {
       const before = this.holds.size;
       this.attempt(() => this.api.emit('exit', code));
       if (this.holds.size > before)
-        this.site.log(this, 'warning', "a handler of 'exit' began a timer or a call, which never ends");
+        this.system.send.log('warning', "a handler of 'exit' began a timer or a call, which never ends");
     }
-    if (!this.isOver) this.site.exited(this, Number(this.api.exitCode ?? 0), thrown);
+    // An 'exit' handler may have changed it, also to a string.
+    const exitCode: unknown = this.api.exitCode;
+    this.end(Number(exitCode ?? 0), thrown);
   }
 
-  /** However that came. */
-  end(lostPower: boolean): void {
-    for (const close of this.atEnd) close(lostPower);
+  /** Ends the process without running its handlers. What it has written to its sockets is still sent. */
+  end(code: number, thrown?: Error): void {
+    for (const flush of this.whenQuiet.splice(0)) flush();
+    // A program can put anything into an error's fields, and only data can cross to the other thread.
+    const text = (value: unknown): string => (typeof value === 'string' ? value : inspect(value));
+    this.system.send.exit(
+      code,
+      thrown && {
+        name: text(thrown.name),
+        message: text(thrown.message),
+        stack: text(thrown.stack ?? thrown.message),
+      },
+    );
     this.isOver = true;
   }
 }
@@ -205,7 +249,7 @@ let running: NodeProcess | null = null;
 let isStirred = false;
 let outside = 0;
 /** Tells whoever waits for this thread that it is not stuck. */
-export let showLife = (): void => undefined;
+export let showLife: (isSlow?: boolean) => void = () => undefined;
 let goOn: (() => void) | null = null;
 const { setImmediate: nextRound } = timers;
 
@@ -244,7 +288,7 @@ export function fromOutside<Result>(work: Promise<Result>): Promise<Result> {
 }
 
 /** Gives each turn that is yielded to its process, and goes on when that is quiet. `onTurn`: a sign of life. */
-export function takeTurns<Result>(turns: Generator<Turn, Result>, onTurn: () => void): Promise<Result> {
+export function takeTurns<Result>(turns: Generator<Turn, Result>, onTurn: typeof showLife): Promise<Result> {
   showLife = onTurn;
   return new Promise((resolve, reject) => {
     let calm = 0;
@@ -284,18 +328,16 @@ export function installTurns(): void {
 // --- for all that stands in for Node
 
 /** Puts a function in the place of one of Node's, which it is given. */
-export function replace(holder: Loose, name: string, make: (original: Callback) => Callback): void {
-  Object.defineProperty(holder, name, { value: make(holder[name]), configurable: true, writable: true });
-}
-
-/** Lines of a stack that are Node's or the simulator's. */
-export const foreignFrame = /^\s+at .*(?:[\\/]dist[\\/]program[\\/]|node:|<anonymous>[):]|\.bundle\.cjs)/;
-
-/** The lines of its stack that are the program's, or its packages'. */
-export function framesOf({ stack }: Error): string[] {
-  return String(stack)
-    .split('\n')
-    .filter((line) => /^\s+at .*:\d+/.test(line) && !foreignFrame.test(line));
+export function replace(
+  holder: object,
+  name: string,
+  make: (original: Callback) => (this: never, ...args: never) => unknown,
+): void {
+  Object.defineProperty(holder, name, {
+    value: make(Reflect.get(holder, name) as Callback),
+    configurable: true,
+    writable: true,
+  });
 }
 
 /** A stack deep enough to reach the program through its libraries. */
@@ -307,22 +349,30 @@ export function here(): Error {
   return error;
 }
 
-/** ` (worker.ts:12)`: the innermost line of the person's own, else of a package; empty without either. */
-export function placeOf(error = here()): string {
-  const frames = framesOf(error);
-  const own = frames.find((frame) => !frame.includes('node_modules'));
-  const place = (own === undefined ? /.*node_modules[\\/](.*:\d+):\d+/ : /([^\\/( ]+:\d+):\d+\)?$/).exec(
-    own ?? frames[0] ?? '',
-  );
-  return place === null ? '' : ` (${place[1]})`;
+/** The innermost line of the user's own code, or else of a package. */
+export function locationOf(error = here()): Located {
+  return locate(withoutForeignFrames(String(error.stack)));
+}
+
+/** The current line as ` (worker.ts:12)`, or an empty string. */
+export function placeOf(): string {
+  const { location } = locationOf();
+  return location === undefined ? '' : ` (${location.file}:${location.line})`;
 }
 
 /** Stands in for what is not simulated, also after `new`. The run is red, whether or not the program catches the error. */
-export function refusal(what: string, instead = ''): Callback {
+export function refusal(api: string, advice?: StructuredMessage): () => never {
   return function refuse() {
-    const process = current();
-    const sentence = `${what} is not simulated${placeOf()}${instead === '' ? '' : `: ${instead}`}`;
-    process.site.missed(process, sentence);
-    throw Object.assign(new Error(sentence), { code: 'ENOSYS' });
+    const { name: machine, system } = current();
+    const message =
+      advice === undefined
+        ? msg('node/not-simulated', '{machine}: {api} is not simulated', { machine, api })
+        : msg('node/not-simulated-advice', '{machine}: {api} is not simulated: {advice}', {
+            machine,
+            api,
+            advice,
+          });
+    system.send.notSimulated(message, locationOf());
+    throw Object.assign(new Error(`${api} is not simulated`), { code: 'ENOSYS' });
   };
 }

@@ -1,30 +1,73 @@
 /**
  * `net`, `tls` and `dns` on the world's TCP. Sockets and servers are Node's own objects, so that `http`, `http2` and every library take them; where
- * they would call the operating system, they call an `End` of tcp.ts.
+ * they would call the operating system, they call a `Connection`.
  *
  * TLS is said and not done: certificates are taken as good, the protocol is agreed on (ALPN), and the bytes travel as they are. A real handshake
  * would draw OpenSSL's random numbers.
  */
 import dns from 'node:dns';
+import type { EventEmitter } from 'node:events';
 import net from 'node:net';
 import { constants } from 'node:os';
 import { nextTick } from 'node:process';
 import tls from 'node:tls';
 import { promisify } from 'node:util';
+import { addressOf } from '../../world/dns.ts';
+import type { TcpAddress } from '../../world/tcp.ts';
+import { Connection, type ConnectionOwner } from './connection.ts';
 import {
   type Callback,
   current,
   here,
   type Hold,
-  type Loose,
+  locationOf,
   type NodeProcess,
-  placeOf,
   replace,
   soon,
   stir,
 } from './process.ts';
-import { addressOf, End, type Owner, type Place, portsOf } from './tcp.ts';
+import type { SocketInfo } from './system_calls.ts';
 import { Timeout } from './time.ts';
+
+/** A socket, with the internals that the runtime uses. */
+interface SocketInternals extends net.Socket {
+  connecting: boolean;
+  bytesRead: number;
+  bytesWritten: number;
+  timeout?: number;
+  parser?: { remove?(): void; close?(): void } | null;
+  readonly stream?: unknown;
+  readonly _handle?: object | null;
+  _undestroy(): void;
+}
+
+/** A server, with the internals that the runtime uses. */
+interface ServerInternals extends net.Server {
+  readonly ALPNProtocols?: Buffer;
+  readonly allowHalfOpen: boolean;
+  readonly pauseOnConnect?: boolean;
+  connectionsCheckingInterval: number;
+  _handle: object | null;
+  _pipeName: string | undefined;
+  _connections: number;
+  readonly _unref?: boolean;
+  _emitCloseIfDrained(): void;
+}
+
+/** What `connect` and `listen` have in common. */
+interface EndpointOptions {
+  readonly host?: string;
+  readonly port?: number | string;
+  readonly path?: string;
+  readonly signal?: AbortSignal;
+}
+
+interface WriteRequest {
+  readonly chunk: string | Buffer;
+  readonly encoding: BufferEncoding;
+}
+
+type Completion = (error?: Error | null) => void;
 
 // --- names
 
@@ -34,24 +77,18 @@ const isAnyAddress = (host: string): boolean => ['', '::', '0.0.0.0'].includes(h
 
 /** A name that several machines share gives them in any order. */
 function machinesOf(process: NodeProcess, host: string): number[] {
-  if (isLoopback(host) || isAnyAddress(host)) return [process.machine.number];
-  return process.random.shuffle(process.site.hosts.get(host.toLowerCase()) ?? []);
-}
-
-/** If that stays so for the whole run, the program waits for something real. */
-function noteUnanswered(process: NodeProcess, address: string, made: Error, isOpen: () => boolean): void {
-  const { unanswered } = portsOf(process.site);
-  if (!unanswered.has(address) && !process.isOver)
-    unanswered.set(address, { process, place: placeOf(made), isOpen });
+  if (process.isOver) return [];
+  if (isLoopback(host) || isAnyAddress(host)) return [process.spec.machine];
+  return process.random.shuffle(process.system.call.resolve(host));
 }
 
 function systemError(syscall: string, code: string, about: string, fields: object = {}): Error {
-  const errno = -((constants.errno as Loose)[code] ?? 3008);
+  const errno = -((constants.errno as Record<string, number>)[code] ?? 3008);
   return Object.assign(new Error(`${syscall} ${code} ${about}`.trim()), { errno, code, syscall, ...fields });
 }
 
 function notFound(process: NodeProcess, hostname: string, made: Error): Error {
-  noteUnanswered(process, hostname, made, () => false);
+  process.system.send.unanswered(hostname, null, [], locationOf(made));
   return systemError('getaddrinfo', 'ENOTFOUND', hostname, { hostname });
 }
 
@@ -66,28 +103,30 @@ async function addressesOf(host: string): Promise<string[]> {
 
 const noRecords = (name: string) => Promise.reject(systemError('query', 'ENODATA', name));
 
-const questions: Record<string, Callback> = {
-  async lookup(host: string, options: Loose) {
+type DnsAnswer = dns.LookupAddress | unknown[];
+
+const questions: Record<string, (name: string, options: never) => Promise<DnsAnswer>> = {
+  async lookup(host: string, options?: dns.LookupOptions) {
     const all = (await addressesOf(host)).map((address) => ({ address, family: net.isIP(address) }));
-    return options?.all === true ? all : all[0];
+    return options?.all === true ? all : (all[0] as dns.LookupAddress);
   },
-  resolve: (host, type = 'A') => (type === 'A' ? addressesOf(host) : noRecords(host)),
-  resolve4: async (host, options) =>
+  resolve: (host, type: string | undefined) => ((type ?? 'A') === 'A' ? addressesOf(host) : noRecords(host)),
+  resolve4: async (host, options: dns.ResolveOptions | undefined) =>
     (await addressesOf(host)).map((address) => (options?.ttl === true ? { address, ttl: 30 } : address)),
   async reverse(address: string) {
-    const { hosts, world } = current().site;
-    return hosts.get(address)?.map((machine) => world.nameOf(machine)) ?? noRecords(address);
+    const names = current().system.call.namesOf(address);
+    return names.length > 0 ? names : noRecords(address);
   },
 };
 
 function installDns(): void {
   for (const name of Object.keys(dns.promises).filter((each) => /^(?:lookup|resolve|reverse)/.test(each))) {
-    const ask: Callback = questions[name] ?? noRecords;
+    const ask = questions[name] ?? noRecords;
     const withCallback: Callback = (...args) => {
-      const then = args.pop();
-      const answer = (found: Loose): void =>
+      const then = args.pop() as Callback;
+      const answer = (found: DnsAnswer): void =>
         nextTick(then, null, ...(Array.isArray(found) ? [found] : [found.address, found.family]));
-      ask(...args).then(answer, (error: Error) => nextTick(then, error));
+      ask(...(args as Parameters<typeof ask>)).then(answer, (error: Error) => nextTick(then, error));
     };
     Object.assign(withCallback, { [promisify.custom]: ask });
     for (const holder of [dns.promises, dns.promises.Resolver.prototype]) replace(holder, name, () => ask);
@@ -100,21 +139,21 @@ function installDns(): void {
 const wires = new WeakMap<object, Wire>();
 
 /** HTTP/2 wraps a socket in another, which has it as its `stream`. */
-export function wireOf(socket: Loose): Wire {
+export function wireOf(socket: net.Socket & { readonly stream?: unknown }): Wire {
   const own = socket.stream instanceof net.Socket ? socket.stream : socket;
   if (!wires.has(own)) wires.set(own, new Wire(own));
   return wires.get(own) as Wire;
 }
 
 /** What is behind a `net.Socket`. */
-class Wire implements Owner, Hold {
+class Wire implements ConnectionOwner, Hold {
   readonly what = 'socket';
   readonly process = current();
-  end: End | null = null;
+  end: Connection | null = null;
   protocols: readonly string[] | null = null;
   /** Told when it is closed. */
   onClosed: () => void = () => undefined;
-  private readonly socket: Loose;
+  private readonly socket: SocketInternals;
   private readonly idleTimers = new Map<object, Timeout>();
   private readonly inContext = this.process.bound((work: Callback) => work());
   private onRefused: (code: string) => void = () => undefined;
@@ -122,7 +161,7 @@ class Wire implements Owner, Hold {
   private isRef = true;
 
   constructor(socket: net.Socket) {
-    this.socket = socket;
+    this.socket = socket as SocketInternals;
     const count = { value: 0, writable: true };
     const pending = { get: () => this.end === null || socket.connecting };
     Object.defineProperties(socket, { bytesRead: count, bytesWritten: count, pending });
@@ -139,25 +178,24 @@ class Wire implements Owner, Hold {
     });
   };
 
-  attach(end: End): void {
-    this.end = end;
-    end.owner = this;
+  attach(info: SocketInfo): void {
+    this.end = new Connection(this.process, info, this);
     this.process.leftovers.add(this.leftover);
     this.setRef(this.isRef);
   }
 
   setRef(isRef: boolean): void {
     this.isRef = isRef;
-    if (isRef && this.end !== null && this.socket.destroyed !== true) this.process.holds.add(this);
+    if (isRef && this.end !== null && !this.socket.destroyed) this.process.holds.add(this);
     else this.process.holds.delete(this);
   }
 
   /** `emitter` hears 'timeout' when nothing has come or gone for so long; 0: never. */
-  setIdle(emitter: Loose, ms: number, listener?: Callback): void {
+  setIdle(emitter: EventEmitter & { readonly destroyed: boolean }, ms: number, listener?: Callback): void {
     this.idleTimers.get(emitter)?.close();
     this.idleTimers.delete(emitter);
     if (listener !== undefined) emitter[ms > 0 ? 'once' : 'off']('timeout', listener);
-    const tell = (): unknown => emitter.destroyed === true || emitter.emit('timeout');
+    const tell = (): unknown => emitter.destroyed || emitter.emit('timeout');
     if (ms > 0) this.idleTimers.set(emitter, new Timeout(tell, Math.min(ms, 2 ** 31 - 1)).unref());
   }
 
@@ -169,31 +207,23 @@ class Wire implements Owner, Hold {
   /** To each machine of that name in turn, until one takes it. */
   connect(host: string, port: number | string): void {
     const { process, socket } = this;
-    const { site, machine: own } = process;
-    const [made, ports, machines] = [here(), portsOf(site), machinesOf(process, host)];
-    const isOpen = (machine: number): boolean =>
-      machine === own.number
-        ? ports.everOpen.has(`${machine}:${port}`)
-        : ports.everOpen.get(`${machine}:${port}`) === true;
+    const [made, machines] = [here(), machinesOf(process, host)];
     const attempt = ([machine = 0, ...others]: readonly number[]): void => {
-      const end = new End(site, process, { machine: own.number, port: ports.ephemeral() }, { machine, port });
-      this.attach(end);
-      end.protocols = this.protocols;
+      this.attach(process.system.call.connect({ machine, port }, this.protocols));
       this.onRefused = (code) => {
-        end.close();
+        this.end?.close();
         if (others.length > 0) return attempt(others);
-        noteUnanswered(process, `${host}:${port}`, made, () => machines.some(isOpen));
-        const { address } = this.addressOf(end.remote);
+        process.system.send.unanswered(host, port, machines, locationOf(made));
+        const { address } = this.addressOf({ machine, port });
         socket.destroy(systemError('connect', code, `${address}:${port}`, { address, port }));
       };
-      end.connect();
     };
     socket.connecting = true;
     if (machines.length > 0) attempt(machines);
     else process.later(() => socket.destroy(notFound(process, host, made)));
   }
 
-  addressOf(place: Place | undefined): Loose {
+  addressOf(place: TcpAddress | undefined): { address?: string; family?: string; port?: TcpAddress['port'] } {
     if (place === undefined) return {};
     const isLocal = this.end?.local.machine === this.end?.remote.machine;
     return { address: isLocal ? loopback : addressOf(place.machine), family: 'IPv4', port: place.port };
@@ -201,7 +231,7 @@ class Wire implements Owner, Hold {
 
   onConnected(): void {
     const { socket } = this;
-    if (socket.destroyed === true) return;
+    if (socket.destroyed) return;
     socket.connecting = false;
     this.touch();
     for (const event of ['connect', 'ready']) this.inContext(() => socket.emit(event));
@@ -209,7 +239,7 @@ class Wire implements Owner, Hold {
 
   onData(bytes: Buffer | null): void {
     const { socket } = this;
-    if (socket.destroyed === true) return;
+    if (socket.destroyed) return;
     this.touch();
     socket.bytesRead += bytes?.length ?? 0;
     this.heldBytes += bytes?.length ?? 0;
@@ -218,25 +248,25 @@ class Wire implements Owner, Hold {
   }
 
   onError(code: string): void {
-    if (this.socket.destroyed === true) return;
-    if (this.socket.connecting === true) this.onRefused(code);
+    if (this.socket.destroyed) return;
+    if (this.socket.connecting) this.onRefused(code);
     else this.inContext(() => this.socket.destroy(systemError('read', code, '')));
   }
 
   read(): void {
-    this.end?.take(this.heldBytes);
+    this.end?.consume(this.heldBytes);
     this.heldBytes = 0;
   }
 
   /** Now, or as soon as it is connected. */
-  whenOpen(work: (end: End) => void, fail: Callback): void {
-    if (this.socket.connecting === true) this.socket.once('connect', () => this.whenOpen(work, fail));
+  whenOpen(work: (end: Connection) => void, fail: (error: Error) => void): void {
+    if (this.socket.connecting) this.socket.once('connect', () => this.whenOpen(work, fail));
     else if (this.end === null)
       fail(Object.assign(new Error('Socket is closed'), { code: 'ERR_SOCKET_CLOSED' }));
     else work(this.end);
   }
 
-  write(pieces: readonly Loose[], then: Callback): void {
+  write(pieces: readonly WriteRequest[], then: Completion): void {
     const bytes = Buffer.concat(
       pieces.map(({ chunk, encoding }) => (typeof chunk === 'string' ? Buffer.from(chunk, encoding) : chunk)),
     );
@@ -245,7 +275,7 @@ class Wire implements Owner, Hold {
     this.whenOpen((end) => end.write(bytes, then), then);
   }
 
-  destroy(error: Error | null, then: Callback): void {
+  destroy(error: Error | null, then: Completion): void {
     const { process, socket } = this;
     socket.connecting = false;
     this.end?.close();
@@ -255,7 +285,7 @@ class Wire implements Owner, Hold {
     then(error);
     const closed = (): void => {
       socket.emit('close', error !== null);
-      if (socket.destroyed === true) process.leftovers.delete(this.leftover);
+      if (socket.destroyed) process.leftovers.delete(this.leftover);
       this.onClosed();
     };
     if (process.isOver) nextTick(closed);
@@ -264,24 +294,29 @@ class Wire implements Owner, Hold {
 }
 
 /** `(options, listener)`, `(port, host, listener)` or `(path, listener)`, as `connect` and `listen` take them. */
-function normalized(args: readonly unknown[]): [Loose, Callback | null] {
-  return Array.isArray(args[0]) ? (args[0] as Loose) : (net as Loose)._normalizeArgs(args);
+function normalized(args: readonly unknown[]): [EndpointOptions, Callback | null] {
+  const normalize = Reflect.get(net, '_normalizeArgs') as Callback;
+  return (Array.isArray(args[0]) ? args[0] : normalize(args)) as [EndpointOptions, Callback | null];
 }
 
 /** Of a socket that has nothing of Node's behind it. */
-const streamMethods: Record<string, (wire: Wire, ...args: Loose[]) => void> = {
+const streamMethods: Record<string, (wire: Wire, ...args: never[]) => void> = {
   _read: (wire) => wire.read(),
-  _write: (wire, chunk, encoding, then) => wire.write([{ chunk, encoding }], then),
-  _writev: (wire, pieces, then) => wire.write(pieces, then),
-  _final: (wire, then) =>
+  _write: (wire, chunk: string | Buffer, encoding: BufferEncoding, then: Completion) =>
+    wire.write([{ chunk, encoding }], then),
+  _writev: (wire, pieces: WriteRequest[], then: Completion) => wire.write(pieces, then),
+  _final: (wire, then: Completion) =>
     wire.whenOpen(
-      (end) => then(end.shutDown()),
+      (end) => {
+        end.shutDown();
+        then();
+      },
       () => then(),
     ),
-  _destroy: (wire, error, then) => wire.destroy(error, then),
+  _destroy: (wire, error: Error | null, then: Completion) => wire.destroy(error, then),
 };
 
-const socketMethods: Record<string, Callback> & ThisType<Loose> = {
+const socketMethods: Record<string, unknown> & ThisType<SocketInternals> = {
   connect(...args: unknown[]) {
     const [{ host, port, path }, listener] = normalized(args);
     if (!path && !(Number(port) >= 0 && Number(port) < 65_536))
@@ -289,15 +324,15 @@ const socketMethods: Record<string, Callback> & ThisType<Loose> = {
         code: 'ERR_SOCKET_BAD_PORT',
       });
     if (listener !== null) this.once('connect', listener);
-    if (this.destroyed === true) this._undestroy();
+    if (this.destroyed) this._undestroy();
     // Node has replaced it if the other side had closed.
-    if (Object.hasOwn(this, 'write')) delete this.write;
+    Reflect.deleteProperty(this, 'write');
     wireOf(this).connect(path ? 'localhost' : host || 'localhost', path || Number(port));
     return this;
   },
   setTimeout(ms: number, listener?: Callback) {
     this.timeout = ms;
-    if (this.destroyed !== true) wireOf(this).setIdle(this, ms, listener);
+    if (!this.destroyed) wireOf(this).setIdle(this, ms, listener);
     return this;
   },
   ref() {
@@ -322,41 +357,41 @@ const socketMethods: Record<string, Callback> & ThisType<Loose> = {
 
 // --- servers
 
-function listen(this: Loose, ...args: unknown[]): object {
+function listen(this: ServerInternals, ...args: unknown[]): object {
   const [{ host, port: asked, path, signal }, listener] = normalized(args);
   if (this._handle)
     throw Object.assign(new Error('Listen method has been called more than once without closing.'), {
       code: 'ERR_SERVER_ALREADY_LISTEN',
     });
   const process = current();
-  const ports = portsOf(process.site);
-  const port = path ?? (Number(asked) || ports.ephemeral());
+  const requested = path ?? (Number(asked) || 0);
   const isLocal = isLoopback(host ?? '');
-  const address = isLocal
-    ? loopback
-    : isAnyAddress(host ?? '')
-      ? '0.0.0.0'
-      : addressOf(process.machine.number);
-  const key = `${process.machine.number}:${port}`;
+  const address = isLocal ? loopback : isAnyAddress(host ?? '') ? '0.0.0.0' : addressOf(process.spec.machine);
+  const protocols = this instanceof tls.Server ? namesIn(this.ALPNProtocols) : null;
+  const onAccept = process.register((info: SocketInfo) => accept(this, info, protocols));
+  const port = process.isOver
+    ? null
+    : process.system.call.listen(requested, onAccept, { isLocal, protocols });
   if (listener !== null) this.once('listening', listener);
-  if (ports.listeners.has(key) || process.isOver) {
+  if (port === null) {
+    process.unregister(onAccept);
     process.later(() =>
       this.emit(
         'error',
-        systemError('listen', 'EADDRINUSE', `address already in use ${address}:${port}`, { address, port }),
+        systemError('listen', 'EADDRINUSE', `address already in use ${address}:${requested}`, {
+          address,
+          port: requested,
+        }),
       ),
     );
     return this;
   }
-  const protocols = this instanceof tls.Server ? namesIn((this as Loose).ALPNProtocols) : null;
-  ports.listeners.set(key, { process, isLocal, protocols, accept: (end) => accept(this, end) });
-  ports.everOpen.set(key, !isLocal);
   const hold: Hold = { what: 'server', made: here() };
   const close = (): void => {
-    if (process.atEnd.delete(close)) ports.listeners.delete(key);
+    process.system.send.stopListening(port);
+    process.unregister(onAccept);
     process.holds.delete(hold);
   };
-  process.atEnd.add(close);
   // All that Node asks of what is behind a server.
   this._pipeName = path;
   this._handle = {
@@ -374,24 +409,24 @@ function listen(this: Loose, ...args: unknown[]): object {
   return this;
 }
 
-function accept(server: Loose, end: End): void {
+function accept(server: ServerInternals, info: SocketInfo, protocols: readonly string[] | null): void {
   if (server._handle === null || server._connections >= (server.maxConnections ?? Infinity))
-    return end.close('reset');
+    return current().system.send.close(info.id, 'reset');
   const socket = Object.assign(new net.Socket({ allowHalfOpen: server.allowHalfOpen }), { server });
   const wire = wireOf(socket);
-  wire.attach(end);
+  wire.attach(info);
   server._connections++;
   wire.onClosed = () => {
     server._connections--;
     server._emitCloseIfDrained();
   };
   if (server.pauseOnConnect === true) socket.pause();
-  if (end.protocols === null) return server.emit('connection', socket);
+  if (protocols === null) return void server.emit('connection', socket);
   // The first would begin a real handshake.
   for (const listener of server.listeners('connection').slice(1)) listener.call(server, socket);
   server.emit(
     'secureConnection',
-    Object.assign(socket, secured, { alpnProtocol: agreed(end.protocols, end.peer?.protocols) }),
+    Object.assign(socket, secured, { alpnProtocol: agreed(protocols, info.peerProtocols) }),
   );
 }
 
@@ -423,17 +458,18 @@ function agreed(server: readonly string[], client: readonly string[] | null | un
   return server.find((name) => client?.includes(name) ?? true) ?? false;
 }
 
-function connectSecurely(...args: Loose[]): net.Socket {
+function connectSecurely(...args: unknown[]): net.Socket {
   const [place, listener] = normalized(args);
-  const options = Object.assign({}, place, ...args.slice(1).filter((each) => typeof each === 'object'));
+  const options: net.TcpNetConnectOpts & { socket?: net.Socket | null; ALPNProtocols?: unknown } =
+    Object.assign({}, place, ...args.slice(1).filter((each) => typeof each === 'object'));
   const socket = Object.assign(options.socket ?? new net.Socket({ signal: options.signal }), secured);
   const wire = wireOf(socket);
   const offered = (wire.protocols = Array.isArray(options.ALPNProtocols) ? options.ALPNProtocols : []);
   if (listener !== null) socket.once('secureConnect', listener);
-  if (options.timeout > 0) socket.setTimeout(options.timeout);
+  if (options.timeout !== undefined && options.timeout > 0) socket.setTimeout(options.timeout);
   if (options.socket === undefined || options.socket === null) socket.connect(options);
-  const done = (end: End): void => {
-    socket.alpnProtocol = agreed(end.peer?.protocols ?? ['http/1.1', 'h2'], offered);
+  const done = (end: Connection): void => {
+    Object.assign(socket, { alpnProtocol: agreed(end.peerProtocols ?? ['http/1.1', 'h2'], offered) });
     wire.process.later(() => socket.emit('secureConnect'), 0);
   };
   wire.whenOpen(done, (error) => socket.destroy(error));
@@ -446,7 +482,7 @@ export function installSockets(): void {
       net.Socket.prototype,
       name,
       (original) =>
-        function (this: Loose, ...args) {
+        function (this: SocketInternals, ...args: never[]) {
           return this.stream === undefined && !this._handle
             ? method(wireOf(this), ...args)
             : original.apply(this, args);

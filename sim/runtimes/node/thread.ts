@@ -1,86 +1,115 @@
-/** What the thread of the programs can be asked (channel.ts). It has one run at a time: opening the next lets the last one go. */
+/** The worker's side of protocol.ts. It holds the processes of all open runs, and runs one turn at a time. */
 import inspector from 'node:inspector';
 import { workerData } from 'node:worker_threads';
-import type { Intervention } from '../../faults/intervention.ts';
-import { encodeRunFile } from '../../trace/codec.ts';
-import { installCalls } from './calls.ts';
+import { UsageError } from '../../base/usage_error.ts';
+import { type GrpcDescriber, installCalls } from './calls.ts';
 import { installChance } from './chance.ts';
 import { Channel } from './channel.ts';
-import { compiled, installGlobals } from './modules.ts';
-import { currentOrNone, type Loose, placeOf, takeTurns, type Turn } from './process.ts';
-import { type Author, type BuiltIn, type Plan, ProgramRun } from './run.ts';
-import { ProgramsError } from './scenario.ts';
+import { compiled, installGlobals, signal, startProgram } from './modules.ts';
+import { currentOrNone, locationOf, NodeProcess, placeOf, takeTurns, type Turn } from './process.ts';
+import type { NamedCall, TurnEvent, WorkerCalls, WorldCalls } from './protocol.ts';
 import { installSockets } from './sockets.ts';
 
-function methodsOf(channel: Channel<Author>, builtIn: BuiltIn, resetGlobals: () => void) {
-  let run: ProgramRun;
-  const taking = <Result>(turns: Generator<Turn, Result>) => takeTurns(turns, () => channel.showLife());
+/** What services add to the worker. */
+export interface WorkerExtensions {
+  /** The programs that `startBuiltIn` can start, by name. */
+  readonly builtIn: Readonly<Record<string, (process: NodeProcess) => void>>;
+  readonly describeGrpc: GrpcDescriber;
+}
+
+/** The caller blocks while a method's Promise is pending. */
+type Served = {
+  [Name in keyof WorkerCalls]: (
+    ...args: Parameters<WorkerCalls[Name]>
+  ) => ReturnType<WorkerCalls[Name]> | Promise<ReturnType<WorkerCalls[Name]>>;
+};
+
+function createCalls(channel: Channel<WorldCalls>, { builtIn }: WorkerExtensions): Served {
+  const processes = new Map<number, NodeProcess>();
+  const globals = installGlobals();
+  const heartbeat = channel.heartbeat.bind(channel);
   const { open, url, waitForDebugger } = inspector;
+  function* release(ids: readonly number[]): Generator<Turn, void> {
+    for (const id of ids) {
+      const process = processes.get(id);
+      if (process === undefined) continue;
+      processes.delete(id);
+      process.isOver = true;
+      globals.switchTo(process.spec.session);
+      yield { process, work: () => process.leftovers.forEach((each) => process.attempt(each)) };
+    }
+  }
   return {
-    compile(file: string): void {
-      try {
-        compiled(file);
-      } catch (error) {
-        if (!(error instanceof SyntaxError)) throw error;
-        // Its stack begins with the place.
-        throw new ProgramsError(`${error.stack?.split('\n')[0] ?? file}: ${error.message}`);
-      }
-    },
-    /** Returns where a debugger can attach. */
-    openInspector: (port: number): string | undefined => url() ?? (open(port), url()),
+    compile,
+    openInspector: (port) => url() ?? (open(port), url()),
     waitForDebugger,
-    async open(plan: Plan): Promise<void> {
-      if (run !== undefined) await taking(run.release());
-      resetGlobals();
-      run = new ProgramRun(plan, channel.other, builtIn);
+    turn(id, nowNs, wallMs, event) {
+      if (event[0] === 'start') processes.set(id, new NodeProcess(event[1], nowNs, channel.other));
+      const process = processes.get(id) as NodeProcess;
+      globals.switchTo(process.spec.session);
+      process.nowNs = nowNs;
+      process.wallMs = wallMs;
+      return takeTurns(
+        runOrExit(process, () => handle(process, event, builtIn)),
+        heartbeat,
+      );
     },
-    runUntil: (atNs: number) => taking(run.loadUntil(atNs)),
-    async close(): Promise<Uint8Array> {
-      const file = await taking(run.close());
-      // Node would wait, without a word, until the debugger goes.
+    release: (ids) => takeTurns(release(ids), heartbeat),
+    async closeSession(session) {
+      await takeTurns(
+        release([...processes].flatMap(([id, { spec }]) => (spec.session === session ? [id] : []))),
+        heartbeat,
+      );
+      globals.discard(session);
+      // Otherwise Node would wait silently until the debugger detaches.
       if (url() !== undefined) inspector.close();
-      return encodeRunFile(file);
     },
-    soFar: () => encodeRunFile({ info: run.soFar(), trace: run.world.trace }),
-    times: () => ({ nowNs: run.world.scheduler.nowNs, nextNs: run.world.scheduler.nextNs }),
-    stopNemesis: () => run.stopNemesis(),
-    scheduleInterventions: (list: readonly Intervention[]) => run.scheduleInterventions(list),
-    /** A member of `StoryHost`; what the run does not know itself, its cluster does. */
-    story(name: string, ...args: unknown[]): Loose {
-      const holder: Loose = name in run ? run : run.cluster;
-      return typeof holder[name] === 'function' ? holder[name](...args) : holder[name];
-    },
-    disk(machine: number) {
-      const { disk } = run.machine(machine);
-      const { faults, latency, stalled, usedSpaceBytes, hidesLoss, hasLied } = disk;
-      return {
-        faults,
-        latency,
-        stalled,
-        usedSpaceBytes,
-        hidesLoss,
-        hasLied,
-        isDirty: disk.hasUnsynced(),
-        files: disk.durableFiles(),
-      };
-    },
-    keys: () => run.keys(),
-    file: (machine: number, path: string) => run.file(machine, path),
   };
 }
 
-type Methods = ReturnType<typeof methodsOf>;
+function compile(file: string): void {
+  try {
+    compiled(file);
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+    // Its stack begins with the file and the line.
+    throw new UsageError(`${error.stack?.split('\n')[0] ?? file}: ${error.message}`);
+  }
+}
 
-/** As the caller has them, who sleeps while they wait. */
-export type ProgramThread = {
-  readonly [Name in keyof Methods]: (
-    ...args: Parameters<Methods[Name]>
-  ) => Awaited<ReturnType<Methods[Name]>>;
-};
+/** Runs `work`, and then ends the process if nothing keeps it alive. Returns its remaining system calls. */
+function* runOrExit(process: NodeProcess, work: () => void): Generator<Turn, NamedCall[]> {
+  const isIdle = (): boolean => process.holds.size === 0 && !process.isOver;
+  yield { process, work };
+  if (isIdle()) yield { process, work: () => process.api.emit('beforeExit', process.api.exitCode ?? 0) };
+  if (isIdle()) yield { process, work: () => process.runOut() };
+  return process.takeBatch();
+}
 
-export function serveRuns(builtIn: BuiltIn): Promise<never> {
-  const channel = new Channel<Author>(workerData);
-  // The inspector calls it on top of whatever does not end.
+function handle(process: NodeProcess, event: TurnEvent, builtIn: WorkerExtensions['builtIn']): void {
+  switch (event[0]) {
+    case 'callback':
+      return process.invoke(event[1], event.slice(2));
+    case 'start': {
+      const { executable } = event[1];
+      return 'builtIn' in executable
+        ? builtIn[executable.builtIn]?.(process)
+        : startProgram(process, executable);
+    }
+    case 'terminate':
+      return signal(process, 'SIGTERM');
+    case 'killAfterGrace':
+      process.system.send.outlivedGrace(
+        [...process.holds].map(({ what, made }) => ({ what, ...(made && locationOf(made)) })),
+      );
+      return signal(process, 'SIGKILL');
+  }
+}
+
+/** Replaces the rest of Node's APIs, and serves the world's thread forever. */
+export function serveTurns(extensions: WorkerExtensions): Promise<never> {
+  const channel = new Channel<WorldCalls>(workerData);
+  // The inspector calls this on top of the stack of an endless loop.
   Object.assign(globalThis, {
     __detcdIsStuck: () =>
       channel.fail(
@@ -89,7 +118,7 @@ export function serveRuns(builtIn: BuiltIn): Promise<never> {
   });
   installChance();
   installSockets();
-  installCalls();
-  channel.served = methodsOf(channel, builtIn, installGlobals());
+  installCalls(extensions.describeGrpc);
+  channel.served = createCalls(channel, extensions);
   return channel.serve();
 }

@@ -15,17 +15,24 @@ import {
   currentOrNone,
   here,
   type Hold,
-  type Loose,
   type NodeProcess,
   replace,
   soon,
 } from './process.ts';
+import type { CallbackId } from './protocol.ts';
 
 const delayMsMax = 2 ** 31 - 1;
 const immediateNs = 50_000;
 
+/** The timers that fall due in the same millisecond. They share one timer of the world. */
+interface TimerGroup {
+  readonly dueMs: number;
+  readonly timers: Set<Timeout>;
+  readonly callback: CallbackId;
+}
+
 /** By the millisecond of the process' life in which they fall due. */
-const dueTimers = () => new Map<number, Set<Timeout>>();
+const dueTimers = () => new Map<number, TimerGroup>();
 /** Those that somebody took the number of. */
 const numberedTimers = (): Timeout[] => [];
 
@@ -37,7 +44,7 @@ export class Timeout implements Hold {
   readonly #repeats: boolean;
   readonly #args: readonly unknown[];
   #callback: Callback | null;
-  #among: Set<Timeout> | null = null;
+  #among: TimerGroup | null = null;
   #isRef = true;
 
   constructor(callback: Callback, ms: unknown, args: readonly unknown[] = [], repeats = false) {
@@ -60,23 +67,17 @@ export class Timeout implements Hold {
   refresh(): this {
     const process = this.#process;
     if (this.#callback === null || process.isOver) return this;
-    this.#among?.delete(this);
-    const all = process.own(dueTimers);
-    const dueMs = Math.ceil(process.uptimeMs) + this.#delayMs;
-    let among = all.get(dueMs);
-    if (among === undefined) {
-      all.set(dueMs, (among = new Set()));
-      const { clock } = process.machine;
-      // Tokens below 0 are nobody else's: a member of etcd shares its clock with its faces.
-      clock.armTimer(-dueMs, process.startedNs + dueMs * nsPerMs - clock.nowNs());
-    }
-    this.#among = among.add(this);
+    const group = groupAt(process, Math.ceil(process.uptimeMs) + this.#delayMs);
+    if (this.#among === group) group.timers.delete(this);
+    else this.#leave();
+    group.timers.add(this);
+    this.#among = group;
     if (this.#isRef) process.holds.add(this);
     return this;
   }
 
   /** Unless it was cleared or refreshed since it fell due with these. */
-  fire(among: Set<Timeout>): void {
+  fire(among: TimerGroup): void {
     if (this.#among !== among || this.#process.isOver) return;
     if (this.#repeats) this.refresh();
     else this.#leave();
@@ -84,7 +85,7 @@ export class Timeout implements Hold {
   }
 
   #leave(): void {
-    this.#among?.delete(this);
+    if (this.#among !== null) leaveGroup(this.#process, this.#among, this);
     this.#among = null;
     this.#process.holds.delete(this);
   }
@@ -125,24 +126,41 @@ function checked(callback: unknown): Callback {
   throw Object.assign(error, { code: 'ERR_INVALID_ARG_TYPE' });
 }
 
-/** The work of the timers that a token of the clock stands for; null if all were cleared. */
-export function timersDue(process: NodeProcess, token: number): (() => void) | null {
-  const all = process.own(dueTimers);
-  const among = all.get(-token);
-  all.delete(-token);
-  if (among === undefined || among.size === 0) return null;
-  return () => {
-    const [first, ...others] = among;
-    for (const timer of others) soon(() => timer.fire(among));
-    first?.fire(among);
-  };
+function groupAt(process: NodeProcess, dueMs: number): TimerGroup {
+  const groups = process.own(dueTimers);
+  const known = groups.get(dueMs);
+  if (known !== undefined) return known;
+  const callback = process.registerOnce(() => {
+    groups.delete(dueMs);
+    const [first, ...others] = group.timers;
+    for (const timer of others) soon(() => timer.fire(group));
+    first?.fire(group);
+  });
+  const group: TimerGroup = { dueMs, timers: new Set(), callback };
+  groups.set(dueMs, group);
+  process.system.send.setTimer(callback, process.startedNs + dueMs * nsPerMs - process.nowNs);
+  return group;
 }
 
-function clear(timer: Loose): void {
-  (typeof timer === 'object' ? timer : current().own(numberedTimers)[timer - 1])?.close?.();
+/** Most timeouts are cleared. Cancelling an empty group saves the round trip of a turn that would do nothing. */
+function leaveGroup(process: NodeProcess, group: TimerGroup, timer: Timeout): void {
+  group.timers.delete(timer);
+  if (group.timers.size > 0 || !process.own(dueTimers).delete(group.dueMs)) return;
+  process.unregister(group.callback);
+  process.system.send.clearTimer(group.callback);
 }
 
-function immediate(callback: Callback, ...args: unknown[]): object {
+/** What a timeout and an immediate have in common. */
+interface TimerHandle {
+  close(): unknown;
+  unref(): unknown;
+}
+
+function clear(timer: Partial<TimerHandle> | number | string | null | undefined): void {
+  (typeof timer === 'object' ? timer : current().own(numberedTimers)[Number(timer) - 1])?.close?.();
+}
+
+function immediate(callback: Callback, ...args: unknown[]): TimerHandle {
   let work: Callback | null = checked(callback);
   current().later(() => work?.(...args), immediateNs);
   const handle = { close: () => (work = null), ref: () => handle, unref: () => handle, hasRef: () => true };
@@ -167,9 +185,9 @@ export function abortError({ reason: cause }: AbortSignal): Error {
 }
 
 function waited(
-  arm: (due: () => void) => Loose,
+  arm: (due: () => void) => TimerHandle,
   value: unknown,
-  { signal, ref = true }: Loose = {},
+  { signal, ref = true }: timers.TimerOptions = {},
 ): Promise<unknown> {
   return new Promise((resolve, reject) => {
     if (signal?.aborted === true) throw abortError(signal);
@@ -177,10 +195,10 @@ function waited(
       listening?.[Symbol.dispose]();
       resolve(value);
     });
-    if (ref === false) timer.unref();
+    if (!ref) timer.unref();
     const abort = (): void => {
       timer.close();
-      reject(abortError(signal));
+      reject(abortError(signal as AbortSignal));
     };
     const listening = signal === undefined ? null : addAbortListener(signal, abort);
   });
@@ -236,7 +254,9 @@ function installDate(): void {
       Reflect.construct(target, args.length === 0 ? [wallMs()] : args, made === Date ? target : made),
   });
   const formats = Intl.DateTimeFormat.prototype;
-  const format: Loose = Object.getOwnPropertyDescriptor(formats, 'format');
+  const format = Object.getOwnPropertyDescriptor(formats, 'format') as {
+    get: () => (date: number) => string;
+  };
   Object.defineProperty(formats, 'format', {
     get() {
       return (date = wallMs()) => format.get.call(this)(date);
@@ -246,7 +266,7 @@ function installDate(): void {
     formats,
     'formatToParts',
     (original) =>
-      function (this: object, date = wallMs()) {
+      function (this: object, date: unknown = wallMs()) {
         return original.call(this, date);
       },
   );
@@ -257,7 +277,7 @@ function installPerformance(): void {
   const { performance } = perfHooks;
   replace(performance, 'now', () => uptimeMs);
   Object.defineProperty(performance, 'timeOrigin', { get: () => wallMs() - Math.floor(uptimeMs()) });
-  replace(performance, 'mark', (mark) => (name, options) => {
+  replace(performance, 'mark', (mark) => (name: string, options?: object) => {
     current().leftovers.add(clearMarks);
     return mark.call(performance, name, { startTime: uptimeMs(), ...options });
   });
@@ -265,7 +285,7 @@ function installPerformance(): void {
     performance,
     'measure',
     (measure) =>
-      (name, start, end = uptimeMs()) =>
+      (name: string, start: unknown, end: unknown = uptimeMs()) =>
         measure.call(performance, name, typeof start === 'object' ? start : { start: start ?? 0, end }),
   );
   replace(performance, 'markResourceTiming', () => () => undefined);
@@ -278,7 +298,8 @@ function installPerformance(): void {
   });
 }
 
-function clearMarks(): void {
+/** Node keeps marks and measures for the whole thread. */
+export function clearMarks(): void {
   performance.clearMarks();
   performance.clearMeasures();
 }

@@ -14,7 +14,13 @@ import {
 } from '../../../core/api/rpcs.ts';
 import type { Event, WatchResponse } from '../../../core/api/watch.ts';
 import { assert, fail } from '../../../core/base/assert.ts';
-import { type ByteString, compareStrings, emptyByteString, fromText, toText } from '../../../core/base/bytes.ts';
+import {
+  type ByteString,
+  compareStrings,
+  emptyByteString,
+  fromText,
+  toText,
+} from '../../../core/base/bytes.ts';
 import type { RequestId } from '../../../core/base/ids.ts';
 import type {
   CallOptions,
@@ -51,10 +57,12 @@ import {
   watchResponseKind,
 } from './checkers/history/etcd_history.ts';
 import type { Operation } from '../../checkers/history/operation.ts';
-import { type KvInput, type KvOperation, toKvOperation } from '../../checkers/history/registers.ts';
+import type { KvInput, KvOperation } from '../../checkers/history/registers.ts';
 import { Kind, operationKindNames, statusNames } from '../../trace/kinds.ts';
-import { Attempts } from './answers.ts';
+import { Attempts, type CallProblem } from './response_invariants.ts';
 import type { World } from './world.ts';
+import { toKvOperation } from './checkers/history/register_conversion.ts';
+import { msg } from '../../base/message.ts';
 
 /** A request that changes or shows keys or leases (of users and roles: `RecordedCall<AuthCall>`), and its answer. */
 export interface RecordedCall<Request extends ClientRequest = EtcdRequest> {
@@ -93,16 +101,16 @@ export class CallHistory {
   /** What was asked about users and roles. */
   readonly authCalls: RecordedCall<AuthCall>[] = [];
   readonly watches: RecordedWatch[] = [];
-  private ids = 0;
+  /** See `RunInfo.unscriptedOperations`. */
+  readonly unscripted: number[] = [];
+  /** Returns the id of a new operation, from 1. */
+  readonly nextId: () => number;
   private sequence = 0;
   private processes: number;
 
-  constructor(clients: number) {
+  constructor(clients: number, nextId: () => number) {
+    this.nextId = nextId;
     this.processes = clients;
-  }
-
-  nextId(): number {
-    return ++this.ids;
   }
 
   nextSequence(): number {
@@ -224,8 +232,8 @@ export class CallRecorder implements ClientObserver {
   constructor(world: World, history: CallHistory, number: number, process: number) {
     this.world = world;
     this.history = history;
-    this.endpoint = world.endpointOfClient(number);
-    this.client = world.nameOf(this.endpoint);
+    this.endpoint = world.shared.endpointOfClient(number);
+    this.client = world.shared.nameOf(this.endpoint);
     this.process = process;
   }
 
@@ -268,6 +276,8 @@ export class CallRecorder implements ClientObserver {
     };
     const timeoutNs = Math.round((options.timeoutMs ?? this.world.knob('clientTimeoutMs')) * nsPerMs);
     if (by.kind === 'client') this.signedInNs = Infinity;
+    if (by.kind !== 'script' || byHand !== null || request.kind === 'authenticate')
+      this.history.unscripted.push(moment.id);
     this.open.set(id, {
       operation: moment.id,
       invokeEvent: this.traceInvoke(moment, byHand?.cause ?? -1, request, isText),
@@ -308,11 +318,17 @@ export class CallRecorder implements ClientObserver {
       const state = stateOf(keeper);
       if (state.kind !== 'kept') this.kept.delete(keeper);
       if (state.kind === 'lost' && state.reason === 'silent' && this.world.scheduler.nowNs < untilNs)
-        this.judge(open, 'it has renewed a lease, and the client gives that up before its time');
+        this.judge(open, (context) =>
+          msg(
+            'client/lease-abandoned',
+            '{client}, call {operation}: it has renewed a lease, and the client gives that up before its time',
+            context,
+          ),
+        );
     }
   }
 
-  private judge({ operation }: Open, wrong: string | null): void {
+  private judge({ operation }: Open, wrong: CallProblem | null): void {
     this.world.invariants.answers.onCall(this.endpoint, operation, wrong);
   }
 

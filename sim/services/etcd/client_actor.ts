@@ -25,7 +25,7 @@ import { withNamespace } from '../../../core/client/recipes/namespace.ts';
 import { nsPerMs, nsPerSecond, watchWindow } from '../../../core/limits.ts';
 import type { Random, StreamId, Token } from '../../../core/ports.ts';
 import { revisionOf } from './checkers/history/etcd_history.ts';
-import type { ClientCall } from '../../faults/client.ts';
+import type { ClientCall } from './faults/client.ts';
 import { RandomStream } from '../../world/random.ts';
 import {
   isSleep,
@@ -153,7 +153,7 @@ export class ClientActor implements ClientPorts {
     this.world = world;
     this.transport = transport;
     this.number = number;
-    this.endpoint = world.endpointOfClient(number);
+    this.endpoint = world.shared.endpointOfClient(number);
     this.history = history;
     const random = world.random.fork(`client/${number}`);
     this.random = random.fork('retry');
@@ -527,7 +527,7 @@ export class ClientActor implements ClientPorts {
       },
       v2: (member, request) => this.world.v2.call(number, member, request),
       v2Watch: (member, request) => this.world.v2Watches.begin(number, member, request),
-      note: (topic, data) => this.world.noteOf(number, topic, data),
+      note: (topic, data) => this.world.shared.noteOf(number, topic, data),
       sleep,
       get: (key) => call<string | null>(textRequests.get(key)),
       put: (key, value) => call<null>(textRequests.put(key, value)),

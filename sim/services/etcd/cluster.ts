@@ -1,21 +1,13 @@
-/**
- * The cluster as a whole: its event loop, which takes the next event and hands it to the machine or client that it concerns, and what a story
- * sees of it and does to it.
- */
+/** The members and clients of a cluster, and the routing of their events. */
 import { nodeId } from '../../../core/base/ids.ts';
-import type { BugId } from '../../../core/bugs.ts';
-import { nsPerMs } from '../../../core/limits.ts';
-import { failpointSites } from '../../../core/server/config.ts';
-import type { ClusterRequest } from '../../faults/fault.ts';
-import type { InterventionAction } from '../../faults/intervention.ts';
-import type { StoryHost } from '../../faults/story.ts';
-import { EventLoop } from '../../run/world.ts';
-import type { SyncCompletion, VirtualDisk } from '../../world/disk/disk.ts';
+import type { FaultInjector } from '../../run/fault_injector.ts';
+import type { Endpoint, World as SharedWorld } from '../../run/world.ts';
+import type { VirtualDisk } from '../../world/disk/disk.ts';
 import { loadImage } from '../../world/disk/image.ts';
 import { CallHistory } from './call_history.ts';
 import { ClientActor } from './client_actor.ts';
 import { Interventions } from './interventions.ts';
-import type { InvariantViolation } from './invariants.ts';
+import { invariantGuarantees, type InvariantViolation, latentInvariants } from './invariants.ts';
 import { memberConfigs, MemberProcess } from './process.ts';
 import type { PeerAnswerEnvelope, PeerCallEnvelope, StreamEnvelope } from './streams.ts';
 import {
@@ -26,6 +18,7 @@ import {
   Transport,
 } from './transport.ts';
 import { Ev, World, type WorldOptions } from './world.ts';
+import { msg, type StructuredMessage } from '../../base/message.ts';
 
 /** An invariant's violation with the trace row that marks it. */
 export interface SeenViolation extends InvariantViolation {
@@ -33,13 +26,13 @@ export interface SeenViolation extends InvariantViolation {
   readonly event: number;
 }
 
-export class Cluster extends EventLoop implements StoryHost {
+export class Cluster implements Endpoint {
+  readonly injector: FaultInjector;
   readonly world: World;
   readonly processes: readonly MemberProcess[];
   readonly clients: readonly ClientActor[];
   readonly interventions: Interventions;
   readonly history: CallHistory;
-  readonly failpointSites = failpointSites;
   readonly violations: SeenViolation[] = [];
   /** What broke, but was not promised on disks as damaged as these were. */
   readonly expected: SeenViolation[] = [];
@@ -51,9 +44,9 @@ export class Cluster extends EventLoop implements StoryHost {
   };
   private readonly transport: Transport;
 
-  constructor(options: WorldOptions) {
-    super();
-    this.world = new World(options);
+  constructor(shared: SharedWorld, injector: FaultInjector, options: WorldOptions) {
+    this.injector = injector;
+    this.world = new World(shared, options);
     this.transport = new Transport(this.world);
     const ids = Array.from({ length: this.world.machines }, (_, i) => nodeId(i + 1));
     this.processes = memberConfigs(options).map(
@@ -62,10 +55,11 @@ export class Cluster extends EventLoop implements StoryHost {
     for (const [position, directory] of (options.imported ?? []).entries()) {
       loadImage(this.process(position + 1).disk, directory);
     }
-    this.history = new CallHistory(options.clients);
+    // Operation 0 stands for requests that belong to no client.
+    shared.nextOperationId();
+    this.history = new CallHistory(options.clients, () => shared.nextOperationId());
     this.clients = Array.from(
-      // A world of Node programs may have no members for them to ask.
-      { length: ids.length === 0 ? 0 : options.clients },
+      { length: options.clients },
       (_, i) => new ClientActor(this.world, this.transport, i + 1, ids, this.history),
     );
     this.interventions = new Interventions(this.world, this.transport, this.processes, this.clients);
@@ -76,19 +70,19 @@ export class Cluster extends EventLoop implements StoryHost {
     this.world.onUnasked = (member, request) =>
       this.history.addUnasked(`n${member}`, request, this.world.scheduler.nowNs);
     invariants.logs.forgives = (member) => this.interventions.copies.forgives(member);
+    for (const endpoint of [...ids, ...this.clients.map((client) => client.endpoint)])
+      shared.routes[endpoint] = this;
+    shared.observe(() => this.look());
   }
 
-  /** Starts every member at a slightly different time, as machines do. */
-  bootAll(): void {
-    const stagger = this.world.random.fork('boot');
-    for (const member of this.members) {
-      this.process(member).scheduleBoot(stagger.between(1, 50) * nsPerMs);
-    }
+  // --- events
+
+  /** See `World.run`. */
+  run(untilNs: number, stop: (() => boolean) | null = null): void {
+    this.world.shared.run(untilNs, stop);
   }
 
-  // --- the event loop
-
-  protected look(): void {
+  private look(): void {
     const { nowNs } = this.world.scheduler;
     if (nowNs >= this.duties.nextNs) this.duties.look(nowNs);
     const { violations, expected } = this.world.invariants;
@@ -101,36 +95,28 @@ export class Cluster extends EventLoop implements StoryHost {
     // The last row before was written by what broke it.
     const cause = trace.length - 1;
     for (const violation of invariants.violations.slice(this.violations.length)) {
-      const event = this.world.say('violation', violation.sentence, cause);
+      const event = this.world.shared.say('violation', invariantGuarantees[violation.invariant].id, cause);
       this.violations.push({ ...violation, atNs: trace.nowNs, event });
+      if (!latentInvariants.has(violation.invariant)) this.world.shared.endFaultsEarly();
     }
     for (const violation of invariants.expected.slice(this.expected.length)) {
-      const event = this.world.say('note', `not promised on such disks: ${violation.sentence}`, cause);
+      const event = this.world.shared.say('note', invariantGuarantees[violation.invariant].id, cause);
       this.expected.push({ ...violation, atNs: trace.nowNs, event });
     }
     this.violationsSeen = invariants.violations.length + invariants.expected.length;
   }
 
-  dispatch(): void {
-    const { scheduler } = this.world;
-    const { kind, target, a, b, payload } = scheduler;
+  onEvent(kind: number, a: number, b: number, payload: unknown, target: number): void {
     switch (kind) {
       case Ev.message:
       case Ev.messageCopy:
         this.deliver(kind, target, a, b, payload);
         return;
-      case Ev.machineTimer: {
-        const process = this.process(target);
-        if (!process.defer(kind, a, b, payload)) process.timer(a, b);
-        return;
-      }
+      case Ev.machineTimer:
+      case Ev.machineTask:
       case Ev.diskDone:
-        this.process(target).syncDone(a);
-        return;
       case Ev.diskAnswer:
-        if (!this.process(target).defer(kind, a, b, payload)) {
-          this.process(target).diskAnswer(payload as SyncCompletion, a);
-        }
+        this.process(target).onEvent(kind, a, b, payload);
         return;
       case Ev.request:
         this.deliverRequest(target, a, b, payload as RequestEnvelope);
@@ -155,9 +141,7 @@ export class Cluster extends EventLoop implements StoryHost {
   private dispatchRare(kind: number, target: number, a: number, b: number, payload: unknown): void {
     if (kind === Ev.boot) {
       if (!this.interventions.copies.postponesStart(target, b)) this.process(target).boot(b);
-    } else if (kind === Ev.intervention) this.playIntervention(a, payload as InterventionAction);
-    else if (kind === Ev.nemesisWake) this.wakeNemesis(a);
-    else if (kind === Ev.snapshot) this.deliverSnapshot(target, a, b, payload as SnapshotEnvelope);
+    } else if (kind === Ev.snapshot) this.deliverSnapshot(target, a, b, payload as SnapshotEnvelope);
     else if (kind === Ev.peerCall) this.deliverPeerCall(target, a, payload as PeerCallEnvelope);
     else if (kind === Ev.peerAnswer) this.deliverPeerAnswer(target, a, b, payload as PeerAnswerEnvelope);
     else if (kind === Ev.stream) this.deliverFrame(target, payload as StreamEnvelope);
@@ -170,7 +154,7 @@ export class Cluster extends EventLoop implements StoryHost {
   }
 
   private client(endpoint: number): ClientActor {
-    return this.clients[endpoint - this.processes.length - 1] as ClientActor;
+    return this.clients[endpoint - this.world.shared.sizes.machines - 1] as ClientActor;
   }
 
   /** Who has a member's address now. */
@@ -257,7 +241,7 @@ export class Cluster extends EventLoop implements StoryHost {
    * Null if all members run and have applied the same entries with the same result, else how they differ. The members in `excused`
    * need not run.
    */
-  disagreement(excused: readonly number[] = []): string | null {
+  disagreement(excused: readonly number[] = []): StructuredMessage | null {
     const processes = this.members
       .map((member) => this.process(member))
       // One that was added and never started owes nothing.
@@ -265,23 +249,34 @@ export class Cluster extends EventLoop implements StoryHost {
     const [first] = processes;
     const model = first?.member;
     for (const { number, member } of processes) {
-      if (member === null || model === null || model === undefined) return `n${number} is not running`;
+      if (member === null || model === null || model === undefined)
+        return msg('convergence/member-down', '{member} is not running', { member: `n${number}` });
       if (member.appliedIndex !== model.appliedIndex) {
-        return `n${number} has applied ${member.appliedIndex} entries, n${first?.number} ${model.appliedIndex}`;
+        return msg(
+          'convergence/applied-index-differs',
+          '{member} has applied {appliedIndex} entries, {other} {otherIndex}',
+          {
+            member: `n${number}`,
+            appliedIndex: member.appliedIndex,
+            other: `n${first?.number}`,
+            otherIndex: model.appliedIndex,
+          },
+        );
       }
       if (member.commitIndex !== member.appliedIndex)
-        return `n${number} has not applied all that is committed`;
+        return msg('convergence/unapplied-entries', '{member} has not applied all that is committed', {
+          member: `n${number}`,
+        });
       if (member.stateDigest !== model.stateDigest)
-        return `n${number} has another state than n${first?.number}`;
+        return msg('convergence/state-differs', '{member} has another state than {other}', {
+          member: `n${number}`,
+          other: `n${first?.number}`,
+        });
     }
     return null;
   }
 
-  // --- what a story sees and does (StoryHost)
-
-  intervene(action: InterventionAction): boolean {
-    return this.interventions.apply(action);
-  }
+  // --- the state of the members
 
   disk(member: number): VirtualDisk {
     return this.process(member).disk;
@@ -305,21 +300,7 @@ export class Cluster extends EventLoop implements StoryHost {
   }
 
   endpointOfClient(client: number): number {
-    return this.world.endpointOfClient(client);
-  }
-
-  ask(request: ClusterRequest, member: number, via: number): number {
-    const { admin } = this.world;
-    const call = admin.next;
-    return this.intervene({ kind: 'admin', via, request, member }) ? call : 0;
-  }
-
-  adminAnswer(call: number): string | null {
-    return this.world.admin.answer(call);
-  }
-
-  get clientCount(): number {
-    return this.clients.length;
+    return this.world.shared.endpointOfClient(client);
   }
 
   leader(): number {
@@ -346,19 +327,7 @@ export class Cluster extends EventLoop implements StoryHost {
     return this.process(member).paused;
   }
 
-  bugsOf(member: number): readonly BugId[] {
-    return this.process(member).plannedBugs;
-  }
-
   commitIndex(member: number): number {
     return member === 0 ? 0 : (this.process(member).member?.commitIndex ?? 0);
-  }
-
-  reached(goal: string): void {
-    if (!this.world.reachedGoals.has(goal)) this.intervene({ kind: 'goal', goal });
-  }
-
-  note(text: string): void {
-    this.intervene({ kind: 'note', text });
   }
 }

@@ -1,24 +1,24 @@
 /**
- * Faults in a cluster of etcd: what `AnyInterventions` can't know. The atlas decides how much damage the members' copies of the log may have, and
+ * The context of etcd's faults, and its disk policy. The atlas decides how much damage the members' copies of the log may have, and
  * members are asked by the world itself, as a person with etcdctl would.
  */
 import type { ClientRequest } from '../../../core/api/rpcs.ts';
 import { fromText } from '../../../core/base/bytes.ts';
 import { requestId } from '../../../core/base/ids.ts';
 import { isFailpointSite } from '../../../core/server/config.ts';
-import { logFolder } from '../../faults/disk.ts';
-import type { ClusterRequest, Forgery, Harm } from '../../faults/fault.ts';
-import { AnyInterventions } from '../../run/interventions.ts';
+import { UsageError } from '../../base/input.ts';
+import type { DiskPolicy, Harm } from '../../faults/fault.ts';
 import { Kind } from '../../trace/kinds.ts';
 import type { DamagedMember, DiskDamage } from '../../trace/run_info.ts';
-import { Atlas, type AtlasMode, type DamageKind, isFaultless } from '../../world/disk/faults.ts';
+import { Atlas, type AtlasMode, type DamageKind, isFaultless, isUnder } from '../../world/disk/faults.ts';
 import type { ClientActor } from './client_actor.ts';
 import type { InvariantViolation } from './invariants.ts';
 import { type MemberProcess, worldToken } from './process.ts';
-import type { Held, Transport } from './transport.ts';
+import type { Transport } from './transport.ts';
 import { adminEndpoint, Ev, type World } from './world.ts';
+import type { ClusterRequest, EtcdFaultContext, Forgery } from './faults/context.ts';
 
-export class Interventions extends AnyInterventions {
+export class Interventions implements EtcdFaultContext {
   readonly copies: Copies;
   readonly clients: readonly ClientActor[];
   private readonly world: World;
@@ -31,7 +31,6 @@ export class Interventions extends AnyInterventions {
     processes: readonly MemberProcess[],
     clients: readonly ClientActor[],
   ) {
-    super(world, world.options.links);
     this.world = world;
     this.transport = transport;
     this.processes = processes;
@@ -42,59 +41,16 @@ export class Interventions extends AnyInterventions {
   machine(member: number): MemberProcess {
     const process = this.processes[member - 1];
     if (process === undefined)
-      throw new RangeError(`intervention on member ${member}: there is no such member`);
+      throw new UsageError(`${this.world.shared.nameOf(member)} is not a machine of etcd.`);
     return process;
   }
 
-  // --- the copies
-
-  protected lets(harm: Harm): boolean {
-    return this.copies.damage(harm);
-  }
-
-  protected diskChanged(member: number): void {
-    this.copies.changed(member);
+  client(client: number): ClientActor {
+    return this.clients[client - 1] as ClientActor;
   }
 
   setAtlas(mode: AtlasMode): void {
     this.copies.setMode(mode);
-  }
-
-  releaseDisk(member: number, cause: number): void {
-    this.changeDisk(member, cause, (disk) => {
-      disk.release();
-      this.copies.startWaiting(member);
-    });
-  }
-
-  wipeDisk(member: number, cause: number): void {
-    this.changeDisk(member, cause, (disk) => {
-      disk.wipe();
-      this.copies.wiped(member);
-    });
-  }
-
-  override swapDisks(members: readonly [number, number], cause: number): void {
-    super.swapDisks(members, cause);
-    this.copies.swapped(...members);
-  }
-
-  areSwapped([one, two]: readonly [number, number]): boolean {
-    return this.copies.areSwapped(one, two);
-  }
-
-  isWiped(member: number): boolean {
-    return this.copies.isWiped(member);
-  }
-
-  // --- the wire
-
-  sendOn(held: readonly unknown[]): void {
-    this.transport.releaseHeld(held);
-  }
-
-  lose(held: readonly unknown[]): void {
-    this.transport.lose(held as readonly Held[], 'loss');
   }
 
   repeat(from: number, to: number, sort: number, last: number): void {
@@ -127,7 +83,7 @@ export class Interventions extends AnyInterventions {
    */
   askForRead(via: number, key: string): number {
     if (!this.machine(via).serves) return 0;
-    const cause = this.world.say('note', `n${via} is asked for a read that takes a quorum`);
+    const cause = this.world.shared.say('note', `n${via} is asked for a read that takes a quorum`);
     return this.send(via, { kind: 'range', range: { key: fromText(key) } }, cause);
   }
 
@@ -164,6 +120,8 @@ function adminRequest(request: ClusterRequest, member: number): ClientRequest {
 
 // --- the members' copies
 
+const logFolder = 'member/wal';
+
 /** Faults that leave a copy as it was once they have ended; a swap ends when the disks are swapped back. */
 const passing: readonly DamageKind[] = ['syncError', 'readError', 'full', 'stall', 'swap'];
 /** A write that failed may also have left a hole in the log, and then nobody can read on behind it. */
@@ -189,7 +147,8 @@ interface Episode {
  * and so has read its log; and it has applied what was committed when they ended. A copy with lasting damage, and one that may have forgotten,
  * is not whole again in its member's life.
  */
-class Copies {
+class Copies implements DiskPolicy {
+  readonly mediaFolder = logFolder;
   readonly atlas: Atlas;
   /** When safety was lost: from then on Raft promises nothing. -1: never. */
   safetyLostNs = -1;
@@ -207,8 +166,7 @@ class Copies {
     this.world = world;
     this.processes = processes;
     this.owners = [0, ...processes.map(({ number }) => number)];
-    // A world of Node programs may have no members: then nobody asks it.
-    this.atlas = new Atlas(processes.length === 0 ? [1] : world.roster.voters, 'recoverable');
+    this.atlas = new Atlas(world.roster.voters, 'recoverable');
     world.roster.onChange = (voters) => this.atlas.setVoters(voters);
   }
 
@@ -224,6 +182,11 @@ class Copies {
   }
 
   // --- damage
+
+  /** The records of the log and of snapshots have checksums. bbolt's pages have none. */
+  hasChecksums(path: string): boolean {
+    return path === logFolder || isUnder(path, logFolder) || path.endsWith('.snap');
+  }
 
   /** Asks the atlas, which first learns which members have recovered. Who is told yes does it. */
   damage({ kinds, members }: Harm): boolean {
@@ -313,7 +276,7 @@ class Copies {
     return true;
   }
 
-  startWaiting(member: number): void {
+  released(member: number): void {
     const incarnation = this.waitingStarts.get(member);
     if (incarnation === undefined) return;
     this.waitingStarts.delete(member);

@@ -9,15 +9,14 @@
  *     n1        1  1  2      <- term of each entry
  *     n2        1  2  2         broken: log matching. Both hold entry 3 of term 2, but not the same before it
  *
- * What quorums really did is in quorums.ts, with its guarantees. The report shows all in the order of `invariantGuarantees`.
+ * What quorums really did is in quorum_invariants.ts, with its guarantees. The report shows all in the order of `invariantGuarantees`.
  */
 import type { WatchCreateRequest, WatchResponse } from '../../../core/api/watch.ts';
 import { assert } from '../../../core/base/assert.ts';
 import { memberLimits, nsPerMs, unappliedEntriesMax } from '../../../core/limits.ts';
-import type { Guarantee } from '../../checkers/linearizability/report.ts';
-import { answerGuarantees, Answers } from './answers.ts';
-import { Audit, auditGuarantees } from './audit.ts';
-import { Conduct, conductGuarantees } from './conduct.ts';
+import { answerGuarantees, Answers } from './response_invariants.ts';
+import { Audit, auditGuarantees } from './backend_invariants.ts';
+import { Conduct, conductGuarantees } from './ordering_invariants.ts';
 import {
   Ballots,
   DurableLogs,
@@ -25,58 +24,60 @@ import {
   Standing,
   standingGuarantees,
   type Voters,
-} from './quorums.ts';
+} from './quorum_invariants.ts';
+import { msg, type PendingMessage, type StructuredMessage } from '../../base/message.ts';
+import type { Property } from '../../trace/violation.ts';
 
 /** What one member must keep in order by itself: see `Upkeep`. */
 const upkeepGuarantees = {
   consistentIndex: {
-    name: 'consistent index',
+    id: 'etcd/consistent-index',
     guarantee:
       'The index that a backend says it holds the effects of never goes back and is never ahead of what was applied (etcd: consistent_index).',
   },
   keptRevisions: {
-    name: 'compaction removes nothing readable',
+    id: 'etcd/compaction-preserves-reads',
     guarantee:
       'What readers and watchers from the compacted revision on are entitled to is the same before and after its removals (etcd: Compact).',
   },
   equalHashes: {
-    name: 'equal revisions, equal HashKV',
+    id: 'etcd/hash-kv',
     guarantee:
       'Members that hash the same revision after the same compaction get the same hash (etcd: HashKV).',
   },
   boundedQueues: {
-    name: 'queues stay bounded',
+    id: 'etcd/bounded-queues',
     guarantee: 'No queue of a member grows beyond its limit, and nothing waits longer than its time.',
   },
-} as const satisfies Record<string, Guarantee>;
+} as const satisfies Record<string, Property>;
 
 export const invariantGuarantees = {
   electionSafety: {
-    name: 'one leader per term',
+    id: 'raft/election-safety',
     guarantee: 'At most one member becomes leader in a term (Raft paper, Election Safety).',
   },
   logMatching: {
-    name: 'log matching',
+    id: 'raft/log-matching',
     guarantee:
       'If two logs hold an entry with the same index and term, the logs are identical up to there (Raft paper, Log Matching).',
   },
   leaderCompleteness: {
-    name: 'leader completeness',
+    id: 'raft/leader-completeness',
     guarantee:
       'An entry committed in a term is in the log of every later leader (Raft paper, Leader Completeness).',
   },
   stateMachineSafety: {
-    name: 'state machine safety',
+    id: 'raft/state-machine-safety',
     guarantee:
       'No two members apply different entries at the same index, and equal entries give equal states (Raft paper, State Machine Safety).',
   },
   durablePromise: {
-    name: 'promises outlive a crash',
+    id: 'raft/durable-state',
     guarantee:
       'What a member acknowledged (entries, its vote, its term) is still on its disk after a restart (Raft thesis 3.8).',
   },
   ackedWrites: {
-    name: 'no acknowledged write lost',
+    id: 'etcd/acknowledged-writes',
     guarantee:
       'A write that a client was told succeeded is in the log of every later leader (etcd API, Durability).',
   },
@@ -87,10 +88,10 @@ export const invariantGuarantees = {
   ...answerGuarantees,
   ...auditGuarantees,
   noPanic: {
-    name: 'no member panics',
+    id: 'etcd/no-panic',
     guarantee: 'No member ever finds itself in a state that its own assertions rule out (etcd: no panic).',
   },
-} as const satisfies Record<string, Guarantee>;
+} as const satisfies Record<string, Property>;
 
 export type InvariantName = keyof typeof invariantGuarantees;
 
@@ -108,7 +109,7 @@ export const latentInvariants: ReadonlySet<InvariantName> = new Set([
 
 export interface InvariantViolation {
   readonly invariant: InvariantName;
-  readonly sentence: string;
+  readonly description: StructuredMessage;
   readonly members: readonly number[];
 }
 
@@ -192,8 +193,8 @@ export class Invariants {
 
   constructor(members: number, nameOf: (member: number) => string) {
     this.nameOf = nameOf;
-    const tell = (invariant: InvariantName, sentence: string, about: readonly number[]): void =>
-      this.violate(invariant, sentence, about);
+    const tell = (invariant: InvariantName, description: StructuredMessage, about: readonly number[]): void =>
+      this.violate(invariant, description, about);
     this.logs = new DurableLogs(members);
     this.ballots = new Ballots(nameOf, tell, this.looked);
     this.upkeep = new Upkeep(members, nameOf, tell, this.looked);
@@ -210,8 +211,8 @@ export class Invariants {
     }));
   }
 
-  violate(invariant: InvariantName, sentence: string, members: readonly number[]): void {
-    const violation = { invariant, sentence, members };
+  violate(invariant: InvariantName, description: StructuredMessage, members: readonly number[]): void {
+    const violation = { invariant, description, members };
     const expected = this.expects(violation);
     const count = ++(expected ? this.brokenAsExpected : this.broken)[invariant];
     if (count <= violationsKept) (expected ? this.expected : this.violations).push(violation);
@@ -224,17 +225,21 @@ export class Invariants {
     if (other !== undefined && other !== member) {
       this.violate(
         'electionSafety',
-        `${this.nameOf(other)} and ${this.nameOf(member)} both led term ${term}`,
+        msg('raft/two-leaders', '{first} and {second} both led term {term}', {
+          first: this.nameOf(other),
+          second: this.nameOf(member),
+          term,
+        }),
         [other, member],
       );
     }
     this.leaderOfTerm.set(term, member);
-    this.mustHold('leaderCompleteness', 'committed', member, term, termAt, [
+    this.mustHold('leaderCompleteness', msg('raft/committed', 'committed'), member, term, termAt, [
       this.committedIndex,
       this.committedTerm,
       this.committedDuringTerm,
     ]);
-    this.mustHold('ackedWrites', 'acknowledged to a client', member, term, termAt, [
+    this.mustHold('ackedWrites', msg('raft/acknowledged', 'acknowledged to a client'), member, term, termAt, [
       this.ackedIndex,
       this.ackedTerm,
       this.ackedDuringTerm,
@@ -243,7 +248,7 @@ export class Invariants {
 
   private mustHold(
     invariant: InvariantName,
-    what: string,
+    what: StructuredMessage,
     leader: number,
     leaderTerm: number,
     termAt: LogReader,
@@ -254,10 +259,17 @@ export class Invariants {
     if (index === 0 || duringTerm >= leaderTerm) return;
     const found = termAt(index);
     if (found === term || found === inSnapshot) return;
-    const holds = found < 0 ? 'does not have it' : `has an entry of term ${found} there`;
+    const holds =
+      found < 0
+        ? msg('raft/entry-absent', 'does not have it')
+        : msg('raft/entry-of-other-term', 'has an entry of term {term} there', { term: found });
     this.violate(
       invariant,
-      `${this.nameOf(leader)} leads term ${leaderTerm}, but its log ${holds}: entry ${index} of term ${term} was ${what} in term ${duringTerm}`,
+      msg(
+        'raft/leader-lacks-entry',
+        '{member} leads term {leaderTerm}, but its log {found}: entry {index} of term {term} was {status} in term {duringTerm}',
+        { member: this.nameOf(leader), leaderTerm, found: holds, index, term, status: what, duringTerm },
+      ),
       [leader],
     );
   }
@@ -271,10 +283,19 @@ export class Invariants {
     if (known === undefined) {
       this.entriesByIndex[index] = { term, rival, previousTerm, hash, firstSeenOn: member };
     } else if (known.previousTerm !== previousTerm || known.hash !== hash) {
-      const what = known.hash !== hash ? 'different data' : 'different entries before them';
+      const what =
+        known.hash !== hash
+          ? msg('raft/different-data', 'different data')
+          : msg('raft/different-prefix', 'different entries before them');
       this.violate(
         'logMatching',
-        `${this.nameOf(known.firstSeenOn)} and ${this.nameOf(member)} hold entry ${index} of term ${term} with ${what}`,
+        msg('raft/logs-differ', '{first} and {second} hold entry {index} of term {term} with {difference}', {
+          first: this.nameOf(known.firstSeenOn),
+          second: this.nameOf(member),
+          index,
+          term,
+          difference: what,
+        }),
         [known.firstSeenOn, member],
       );
     }
@@ -312,10 +333,14 @@ export class Invariants {
       return;
     }
     const missing = logs.without(after, index, term);
-    const names = missing.map((each) => this.nameOf(each)).join(', ');
+    const names = missing.map((each) => this.nameOf(each));
     this.violate(
       'quorumDurable',
-      `${this.nameOf(member)} counts entry ${index} of term ${term} as committed, but it is not on the disks of ${names}: no quorum holds it`,
+      msg(
+        'raft/commit-without-quorum',
+        '{member} counts entry {index} of term {term} as committed, but it is not on the disks of {missing}: no quorum holds it',
+        { member: this.nameOf(member), index, term, missing: names },
+      ),
       missing,
     );
     // Told once: what is committed behind it stands on the same ground.
@@ -335,13 +360,20 @@ export class Invariants {
     if (known !== hash) {
       this.violate(
         'stateMachineSafety',
-        `${this.nameOf(member)} applied another entry at index ${index} than the first`,
+        msg('raft/applied-entry-differs', '{member} applied another entry at index {index} than the first', {
+          member: this.nameOf(member),
+          index,
+        }),
         [member],
       );
     } else if (this.appliedDigests[index] !== digest) {
       this.violate(
         'stateMachineSafety',
-        `${this.nameOf(member)} has another state after applying entry ${index} than the first that applied it`,
+        msg(
+          'raft/state-differs',
+          '{member} has another state after applying entry {index} than the first that applied it',
+          { member: this.nameOf(member), index },
+        ),
         [member],
       );
     }
@@ -354,7 +386,11 @@ export class Invariants {
     if (known === undefined || known === digest) return;
     this.violate(
       'stateMachineSafety',
-      `${this.nameOf(member)} has another state after the snapshot at entry ${index} than the first that applied it`,
+      msg(
+        'raft/snapshot-state-differs',
+        '{member} has another state after the snapshot at entry {index} than the first that applied it',
+        { member: this.nameOf(member), index },
+      ),
       [member],
     );
   }
@@ -391,7 +427,11 @@ export class Invariants {
 
   /** An assertion of the core failed inside a member. */
   onPanic(member: number, text: string): void {
-    this.violate('noPanic', `${this.nameOf(member)} panicked: ${text}`, [member]);
+    this.violate(
+      'noPanic',
+      msg('etcd/panic', '{member} panicked: {text}', { member: this.nameOf(member), text }),
+      [member],
+    );
   }
 
   /**
@@ -410,21 +450,37 @@ export class Invariants {
     this.looked.stateMachineSafety++;
     const promise = this.promises[member] as Promises;
     const name = this.nameOf(member);
-    const tell = (sentence: string): void =>
-      this.violate('durablePromise', `${name}'s backend ${sentence}`, [member]);
+    const tell = (description: PendingMessage<'member'>): void =>
+      this.violate('durablePromise', description({ member: name }), [member]);
     if (consistentIndex > lastIndex) {
-      tell(`holds entry ${consistentIndex}, but its log ends at ${lastIndex}`);
+      tell((context) =>
+        msg(
+          'storage/backend-ahead-of-log',
+          "{member}'s backend holds entry {consistentIndex}, but its log ends at {lastIndex}",
+          { ...context, consistentIndex, lastIndex },
+        ),
+      );
     }
     // A log without entries is a new disk's.
     if (lastIndex > 0 && consistentIndex < promise.consistentIndex) {
-      tell(`held entry ${promise.consistentIndex} after an earlier start, and now only ${consistentIndex}`);
+      tell((context) =>
+        msg(
+          'storage/backend-lost-entries',
+          "{member}'s backend held entry {before} after an earlier start, and now only {consistentIndex}",
+          { ...context, before: promise.consistentIndex, consistentIndex },
+        ),
+      );
     }
     if (isDurable || consistentIndex < promise.consistentIndex) promise.consistentIndex = consistentIndex;
     const known = this.appliedDigests[consistentIndex];
     if (known === undefined || known === digest) return;
     this.violate(
       'stateMachineSafety',
-      `${name} has another state at entry ${consistentIndex} after its restart than the first that applied it`,
+      msg(
+        'raft/restart-state-differs',
+        '{member} has another state at entry {consistentIndex} after its restart than the first that applied it',
+        { member: name, consistentIndex },
+      ),
       [member],
     );
   }
@@ -437,7 +493,17 @@ export class Invariants {
     if (term < promise.term || (term === promise.term && vote !== promise.vote)) {
       this.violate(
         'durablePromise',
-        `${name} voted for ${this.nameOf(promise.vote)} in term ${promise.term}; after its restart its disk says term ${term}, vote ${vote === 0 ? 'none' : this.nameOf(vote)}`,
+        msg(
+          'raft/vote-lost',
+          '{member} voted for {candidate} in term {voteTerm}; after its restart its disk says term {term}, vote {vote}',
+          {
+            member: name,
+            candidate: this.nameOf(promise.vote),
+            voteTerm: promise.term,
+            term,
+            vote: vote === 0 ? 'none' : this.nameOf(vote),
+          },
+        ),
         [member],
       );
       promise.term = 0;
@@ -447,7 +513,11 @@ export class Invariants {
       if (found > 0) this.hasOldTail.add(member);
       this.violate(
         'durablePromise',
-        `${name} acknowledged entry ${promise.index} of term ${promise.indexTerm}; after its restart its disk does not have it`,
+        msg(
+          'raft/entry-lost',
+          '{member} acknowledged entry {index} of term {term}; after its restart its disk does not have it',
+          { member: name, index: promise.index, term: promise.indexTerm },
+        ),
         [member],
       );
       promise.index = 0;
@@ -496,7 +566,17 @@ interface Kept {
   planned: readonly RevisionHash[];
 }
 
-type Tell = (invariant: UpkeepInvariant, sentence: string, members: readonly number[]) => void;
+const resources = {
+  inflightAppends: msg('limit/inflight-appends', 'appends to one follower without an answer'),
+  unappliedEntries: msg('limit/unapplied-entries', 'committed entries that are not applied'),
+  watchResponses: msg('limit/watch-responses', 'answers in the channel of a watch stream'),
+  watchControls: msg('limit/watch-controls', "answers to a watch stream's requests"),
+  appendBytes: msg('limit/append-bytes', 'bytes in one append'),
+  watchBytes: msg('limit/watch-bytes', 'bytes in one answer to a watch'),
+  inflightSnapshots: msg('limit/inflight-snapshots', 'snapshots on their way'),
+};
+
+type Tell = (invariant: UpkeepInvariant, description: StructuredMessage, members: readonly number[]) => void;
 
 /**
  * A member's queues stay within their bounds, its backend's index in step, its history of revisions readable.
@@ -566,33 +646,50 @@ class Upkeep {
     const kept = this.kept[member] as Kept;
     const name = this.nameOf(member);
     if (consistentIndex < kept.consistentIndex) {
-      const sentence = `${name}'s backend went back from entry ${kept.consistentIndex} to ${consistentIndex}`;
-      this.tell('consistentIndex', sentence, [member]);
+      const description = msg(
+        'storage/consistent-index-decreased',
+        "{member}'s backend went back from entry {before} to {consistentIndex}",
+        { member: name, before: kept.consistentIndex, consistentIndex },
+      );
+      this.tell('consistentIndex', description, [member]);
     }
     if (consistentIndex > appliedIndex && consistentIndex > kept.recoveredIndex) {
-      const sentence = `${name}'s backend says that it holds entry ${consistentIndex}, but only ${appliedIndex} is applied`;
-      this.tell('consistentIndex', sentence, [member]);
+      const description = msg(
+        'storage/consistent-index-ahead',
+        "{member}'s backend says that it holds entry {consistentIndex}, but only {appliedIndex} is applied",
+        { member: name, consistentIndex, appliedIndex },
+      );
+      this.tell('consistentIndex', description, [member]);
     }
     kept.consistentIndex = consistentIndex;
   }
 
   private onOverfull(member: number, gauges: UpkeepGauges, bounds: Bounds): void {
     const { inflightMessages, unappliedEntries, watchAnswers, watchControls, overdueNs } = gauges;
-    const queues: readonly (readonly [string, number, number])[] = [
-      ['appends to one follower without an answer', inflightMessages, bounds.inflightMessagesMax],
-      ['committed entries that are not applied', unappliedEntries, unappliedMax],
-      ['answers in the channel of a watch stream', watchAnswers, bounds.watchChannelSlots],
-      ["answers to a watch stream's requests", watchControls, bounds.watchControlSlots],
+    const queues: readonly (readonly [StructuredMessage, number, number])[] = [
+      [resources.inflightAppends, inflightMessages, bounds.inflightMessagesMax],
+      [resources.unappliedEntries, unappliedEntries, unappliedMax],
+      [resources.watchResponses, watchAnswers, bounds.watchChannelSlots],
+      [resources.watchControls, watchControls, bounds.watchControlSlots],
     ];
     for (const [what, count, max] of queues) this.onBounded(member, what, count, max);
     if (overdueNs <= 0) return;
-    const late = `${Math.round(overdueNs / nsPerMs)} ms after its time was over`;
-    this.tell('boundedQueues', `on ${this.nameOf(member)} a proposal or read still waited ${late}`, [member]);
+    const late = msg('limit/overdue-by', '{overdueMs} ms after its time was over', {
+      overdueMs: Math.round(overdueNs / nsPerMs),
+    });
+    this.tell(
+      'boundedQueues',
+      msg('limit/request-overdue', 'on {member} a proposal or read still waited {late}', {
+        member: this.nameOf(member),
+        late,
+      }),
+      [member],
+    );
   }
 
   /** An append of several entries: a single one may have any size. */
   onAppendSent(member: number, bytes: number, bytesMax: number): void {
-    this.onBounded(member, 'bytes in one append', bytes, bytesMax);
+    this.onBounded(member, resources.appendBytes, bytes, bytesMax);
   }
 
   /** A member is asked for a watch. */
@@ -612,18 +709,25 @@ class Upkeep {
   ): void {
     if (events.length < 2 || this.wantsParts.get(stream)?.get(id) !== true) return;
     const bytes = events.reduce((sum, { kv }) => sum + kv.key.length + kv.value.length, 0);
-    this.onBounded(member, 'bytes in one answer to a watch', bytes, bytesMax);
+    this.onBounded(member, resources.watchBytes, bytes, bytesMax);
   }
 
   onSnapshotSent(member: number, underWay: number, max: number): void {
-    this.onBounded(member, 'snapshots on their way', underWay, max);
+    this.onBounded(member, resources.inflightSnapshots, underWay, max);
   }
 
-  private onBounded(member: number, what: string, count: number, max: number): void {
+  private onBounded(member: number, what: StructuredMessage, count: number, max: number): void {
     if (count > max)
-      this.tell('boundedQueues', `${this.nameOf(member)} has ${count} ${what}; the limit is ${max}`, [
-        member,
-      ]);
+      this.tell(
+        'boundedQueues',
+        msg('limit/exceeded', '{member} has {count} {resource}; the limit is {max}', {
+          member: this.nameOf(member),
+          count,
+          resource: what,
+          max,
+        }),
+        [member],
+      );
   }
 
   // --- revisions
@@ -642,8 +746,12 @@ class Upkeep {
         (each) => each.revision === revision && each.compactRevision === compactRevision,
       );
       if (now === undefined || now.hash === hash) continue;
-      const sentence = `after the removals of the compaction at revision ${compactRevision}, ${this.nameOf(member)} reads something else at revision ${revision} than before`;
-      this.tell('keptRevisions', sentence, [member]);
+      const description = msg(
+        'storage/compaction-changed-read',
+        'after the removals of the compaction at revision {compactRevision}, {member} reads something else at revision {revision} than before',
+        { compactRevision, member: this.nameOf(member), revision },
+      );
+      this.tell('keptRevisions', description, [member]);
     }
     kept.planned = [];
   }
@@ -660,8 +768,12 @@ class Upkeep {
     this.lastHash = { revision, compactRevision, hash };
     // Each revision has a change. A hash that misses it would call any two stores equal.
     if (last?.hash === hash && last.revision !== revision && last.compactRevision === compactRevision) {
-      const sentence = `${this.nameOf(member)} gave revision ${revision} the hash of revision ${last.revision}`;
-      this.tell('equalHashes', sentence, [member]);
+      const description = msg(
+        'storage/stale-hash',
+        '{member} gave revision {revision} the hash of revision {hashedRevision}',
+        { member: this.nameOf(member), revision, hashedRevision: last.revision },
+      );
+      this.tell('equalHashes', description, [member]);
     }
     let ofRevision = this.hashes.get(revision);
     if (ofRevision === undefined) this.hashes.set(revision, (ofRevision = new Map()));
@@ -671,9 +783,16 @@ class Upkeep {
       const names =
         known.member === member
           ? this.nameOf(member)
-          : `${this.nameOf(known.member)} and ${this.nameOf(member)}`;
-      const sentence = `${names} gave two hashes of revision ${revision} after the compaction at ${compactRevision}: ${known.hash} and ${hash}`;
-      this.tell('equalHashes', sentence, [known.member, member]);
+          : msg('storage/two-members', '{first} and {second}', {
+              first: this.nameOf(known.member),
+              second: this.nameOf(member),
+            });
+      const description = msg(
+        'storage/hashes-differ',
+        '{members} gave two hashes of revision {revision} after the compaction at {compactRevision}: {firstHash} and {hash}',
+        { members: names, revision, compactRevision, firstHash: known.hash, hash },
+      );
+      this.tell('equalHashes', description, [known.member, member]);
     }
   }
 }

@@ -8,10 +8,11 @@
  * All members of a run have the same. What a scenario sets by itself stays as it is. What was drawn is in the run's options: a replay, a link and
  * a fork take it from there, and the shrinker turns knobs back, one by one.
  */
+import * as z from 'zod';
 import { leaseCheckpointIntervalMs, memberLimits, watchWindow } from '../../../core/limits.ts';
 import { memberDefaults } from '../../../core/server/config.ts';
 import { simpleTokenTtlSeconds } from '../../../core/store/auth/tokens.ts';
-import { StoryError } from '../../faults/story.ts';
+import { checkInput } from '../../base/input.ts';
 import type { Knobs } from '../../trace/run_info.ts';
 import type { RandomStream } from '../../world/random.ts';
 import { clientTimeoutMs } from './limits.ts';
@@ -90,16 +91,17 @@ export function drawKnobs(random: RandomStream, without: MemberSettings): Knobs 
   return Object.fromEntries(drawn);
 }
 
-/** Knobs that come from a file or a link. Throws StoryError. */
+/** Knobs that come from a file or a link. Throws UsageError. */
 export function checkKnobs(given: Knobs): void {
-  for (const [name, value] of Object.entries(given)) {
-    if (!Object.hasOwn(values, name))
-      throw new StoryError(`there is no knob "${name}"; there are ${knobNames.join(', ')}`);
-    const known = [...values[name as KnobName], standards[name as KnobName]];
-    if (!known.includes(value))
-      throw new StoryError(`knob ${name}: expected one of ${known.join(', ')}, got ${value}`);
-  }
+  checkInput(knobsSchema, given, 'knobs');
 }
+
+/** Each knob takes its standard value or one of those that are drawn. */
+export const knobsSchema: z.ZodType = z
+  .strictObject(
+    Object.fromEntries(knobNames.map((name) => [name, z.literal([...values[name], standards[name]])])),
+  )
+  .partial();
 
 /** Where a knob stands. */
 export function knobOf(given: Knobs, name: KnobName): number {

@@ -18,7 +18,5 @@ export const convergenceTimeoutMs = 10_000;
 /** Where disks have lied too much, nobody promises that. A follower that has forgotten entries then refuses its leader's as fast as they come, for ever. */
 export const unpromisedTimeoutMs = 1000;
 
-/** After an invariant broke, the load goes on this long, so that clients can see what it means for them. */
-export const violationGraceMs = 3000;
 /** And this long a broken cluster is asked to serve the final reads. */
 export const brokenTimeoutMs = 5000;

@@ -25,8 +25,9 @@ import { defaultDiskLatency, isFaultless } from '../../world/disk/faults.ts';
 import { defaultLinks } from '../../world/network.ts';
 import type { Cluster } from './cluster.ts';
 import type { MemberProcess } from './process.ts';
+import { msg, type MessageField, type PendingMessage, type StructuredMessage } from '../../base/message.ts';
 
-export function whoWaits(cluster: Cluster): string[] {
+export function whoWaits(cluster: Cluster): StructuredMessage[] {
   return new Waiting(cluster).lines();
 }
 
@@ -45,16 +46,26 @@ class Waiting {
     this.disturbed = new Set(network.disturbed().map(([from, to]) => linkName(from, to)));
   }
 
-  lines(): string[] {
+  lines(): StructuredMessage[] {
     const { cluster } = this;
     const members = cluster.members.map((member) => {
       const process = this.process(member);
-      return `n${member} ${this.state(process)}${diskWords(process)}`;
+      return withDiskState(
+        msg('waiting/member', '{member} {state}', { member: `n${member}`, state: this.state(process) }),
+        process,
+      );
     });
     const clients = cluster.clients.flatMap(({ endpoint }) => {
       const cutOff = cluster.members.filter((member) => this.linkTrouble(endpoint, member) !== null);
-      const name = cluster.world.nameOf(endpoint);
-      return cutOff.length === 0 ? [] : [`${name} does not reach ${names(cutOff)}`];
+      const name = cluster.world.shared.nameOf(endpoint);
+      return cutOff.length === 0
+        ? []
+        : [
+            msg('waiting/client-partitioned', '{client} does not reach {members}', {
+              client: name,
+              members: names(cutOff),
+            }),
+          ];
     });
     return [...members, ...clients];
   }
@@ -63,42 +74,52 @@ class Waiting {
     return this.cluster.processes[member - 1] as MemberProcess;
   }
 
-  private state(process: MemberProcess): string {
+  private state(process: MemberProcess): StructuredMessage {
     const { member, paused } = process;
     const away = this.absence(process);
-    if (member === null) return away ?? 'is down';
-    const role = `${roleWords[member.role]} term ${member.term}`;
-    if (paused) return `is paused: it ${role}, and neither hears nor says anything`;
-    if (member.role === 'leader') return `${role}, ${this.leading(process)}`;
-    if (member.role === 'follower') return `${role}, ${this.following(process)}`;
-    return `${role}, ${this.standing(process)}`;
+    if (member === null) return away ?? msg('waiting/down', 'is down');
+    const role = roleWords[member.role](member.term);
+    if (paused)
+      return msg('waiting/paused-in-role', 'is paused: it {role}, and neither hears nor says anything', {
+        role,
+      });
+    if (member.role === 'leader')
+      return msg('waiting/in-role', '{role}, {state}', { role, state: this.leading(process) });
+    if (member.role === 'follower')
+      return msg('waiting/in-role', '{role}, {state}', { role, state: this.following(process) });
+    return msg('waiting/in-role', '{role}, {state}', { role, state: this.standing(process) });
   }
 
   /** Why a member can't answer anybody; null if it could. */
-  private absence(process: MemberProcess): string | null {
+  private absence(process: MemberProcess): StructuredMessage | null {
     if (process.booting) {
-      return process.disk.stalled ? 'waits for its disk to start, which stands still' : 'is starting';
+      return process.disk.stalled
+        ? msg('waiting/boot-stalled', 'waits for its disk to start, which stands still')
+        : msg('waiting/starting', 'is starting');
     }
-    if (process.isUp) return process.paused ? 'is paused' : null;
-    return `is down${this.endOf(process.number)}`;
+    if (process.isUp) return process.paused ? msg('waiting/paused', 'is paused') : null;
+    return this.endOf(process.number);
   }
 
   /** How the member's last life ended. */
-  private endOf(member: number): string {
+  private endOf(member: number): StructuredMessage {
     const { trace } = this.cluster.world;
     for (let row = trace.length - 1; row >= 0; row--) {
       if (trace.lanes[row] !== member) continue;
       const kind = trace.kinds[row];
-      if (kind === Kind.crash) return ': it lost power';
-      if (kind === Kind.failed) return `: ${trace.text(row, argument('failed', 'text'))}`;
+      if (kind === Kind.crash) return msg('waiting/lost-power', 'is down: it lost power');
+      if (kind === Kind.failed)
+        return msg('waiting/failed', 'is down: {error}', {
+          error: trace.text(row, argument('failed', 'text')),
+        });
     }
-    return ': it was never started';
+    return msg('waiting/never-started', 'is down: it was never started');
   }
 
   // --- what roles wait for
 
-  private leading({ number: leader, member }: MemberProcess): string {
-    if (member === null) return '';
+  private leading({ number: leader, member }: MemberProcess): StructuredMessage {
+    if (member === null) return msg('waiting/down', 'is down');
     const { term, commitIndex } = member;
     let last = commitIndex;
     while (member.termAt(last + 1) !== -1) last++;
@@ -109,26 +130,38 @@ class Waiting {
       const reached = this.voters.filter(
         (voter) => voter === leader || this.hindrance(leader, voter) === null,
       );
-      const committed = `all ${last} entries are committed`;
+      const committed = msg('waiting/all-committed', 'all {last} entries are committed', { last });
       if (reached.length >= this.majority) return committed;
       const missing = this.missing(
         leader,
         this.voters.filter((voter) => !reached.includes(voter)),
       );
-      return `${committed}; a read needs ${this.need()}: ${missing}`;
+      return msg('waiting/read-quorum', '{committed}; a read needs {quorum}: {missing}', {
+        committed,
+        quorum: this.need(),
+        missing,
+      });
     }
     const having = this.voters.filter((voter) => this.process(voter).member?.termAt(index) === term);
     const lacking = this.voters.filter((voter) => !having.includes(voter));
     const unheard = having.filter((voter) => this.hindrance(leader, voter) !== null);
-    return `entry ${index} needs ${this.need()} and is on ${names(having)}: ${this.missing(leader, [...unheard, ...lacking])}`;
+    return msg('waiting/commit-quorum', 'entry {index} needs {quorum} and is on {having}: {missing}', {
+      index,
+      quorum: this.need(),
+      having: names(having),
+      missing: this.missing(leader, [...unheard, ...lacking]),
+    });
   }
 
-  private standing({ number: candidate, member }: MemberProcess): string {
+  private standing({ number: candidate, member }: MemberProcess): StructuredMessage {
     const { term = 0 } = member ?? {};
     // Who would agree writes nothing down.
     if (member?.role === 'preCandidate') {
       const others = this.voters.filter((voter) => voter !== candidate);
-      return `needs ${this.need()} to agree, itself one of them: ${this.missing(candidate, others)}`;
+      return msg('waiting/pre-vote-quorum', 'needs {quorum} to agree, itself one of them: {missing}', {
+        quorum: this.need(),
+        missing: this.missing(candidate, others),
+      });
     }
     const agreeing = this.voters.filter((voter) => {
       const other = this.process(voter).member;
@@ -139,91 +172,148 @@ class Waiting {
       (voter) => voter === candidate || this.hindrance(candidate, voter) === null,
     );
     const missing = others.filter((voter) => !heard.includes(voter));
-    return `needs the votes of ${this.need()} and has ${names(heard)}: ${this.missing(candidate, missing, term)}`;
+    return msg('waiting/vote-quorum', 'needs the votes of {quorum} and has {votes}: {missing}', {
+      quorum: this.need(),
+      votes: names(heard),
+      missing: this.missing(candidate, missing, term),
+    });
   }
 
-  private following({ number: follower, member }: MemberProcess): string {
+  private following({ number: follower, member }: MemberProcess): StructuredMessage {
     const leader = member?.leader ?? 0;
-    if (leader === 0) return 'knows nobody who leads and waits for its election timeout';
+    if (leader === 0)
+      return msg('waiting/no-leader', 'knows nobody who leads and waits for its election timeout');
     const { member: led } = this.process(leader);
     const gone = this.absence(this.process(leader));
-    if (gone !== null) return `waits for n${leader}, which ${gone}`;
-    if (led?.role !== 'leader') return `waits for n${leader}, which does not lead any more`;
+    if (gone !== null)
+      return msg('waiting/leader-unavailable', 'waits for {leader}, which {reason}', {
+        leader: `n${leader}`,
+        reason: gone,
+      });
+    if (led?.role !== 'leader')
+      return msg('waiting/leader-deposed', 'waits for {leader}, which does not lead any more', {
+        leader: `n${leader}`,
+      });
     const cut = this.linkTrouble(leader, follower);
-    if (cut !== null) return `waits for n${leader}: ${cut}`;
+    if (cut !== null)
+      return msg('waiting/leader-unreachable', 'waits for {leader}: {reason}', {
+        leader: `n${leader}`,
+        reason: cut,
+      });
     const { commitIndex = 0, appliedIndex = 0 } = member ?? {};
-    if (commitIndex < led.commitIndex) return `waits for entry ${commitIndex + 1} of n${leader}`;
+    if (commitIndex < led.commitIndex)
+      return msg('waiting/next-entry', 'waits for entry {index} of {leader}', {
+        index: commitIndex + 1,
+        leader: `n${leader}`,
+      });
     return appliedIndex < commitIndex
-      ? `has applied ${appliedIndex} of ${commitIndex} entries`
-      : `has all that n${leader} has committed`;
+      ? msg('waiting/applying', 'has applied {appliedIndex} of {commitIndex} entries', {
+          appliedIndex,
+          commitIndex,
+        })
+      : msg('waiting/caught-up', 'has all that {leader} has committed', { leader: `n${leader}` });
   }
 
-  private need(): string {
-    return `${this.majority} of ${this.voters.length}`;
+  private need(): StructuredMessage {
+    return msg('waiting/quorum', '{majority} of {voters}', {
+      majority: this.majority,
+      voters: this.voters.length,
+    });
   }
 
   /** Why each of these has not answered. `term`: of an election. */
-  private missing(asker: number, voters: readonly number[], term = 0): string {
+  private missing(asker: number, voters: readonly number[], term = 0): StructuredMessage {
     const reasons = voters.map((voter) => {
       const { member } = this.process(voter);
       const hindrance = this.hindrance(asker, voter);
-      if (hindrance !== null) return `n${voter} ${hindrance}`;
+      if (hindrance !== null)
+        return msg('waiting/member', '{member} {state}', { member: `n${voter}`, state: hindrance });
       if (member !== null && term > 0 && member.term > term)
-        return `n${voter} is in term ${member.term} already`;
+        return msg('waiting/higher-term', '{voter} is in term {term} already', {
+          voter: `n${voter}`,
+          term: member.term,
+        });
       if (member !== null && member.term === term && member.vote !== 0 && member.vote !== asker)
-        return `n${voter} voted for n${member.vote}`;
+        return msg('waiting/voted-for-other', '{voter} voted for {vote}', {
+          voter: `n${voter}`,
+          vote: `n${member.vote}`,
+        });
       if (member !== null && member.leader !== 0 && member.leader !== asker)
-        return `n${voter} follows n${member.leader}`;
-      return `n${voter} has not answered`;
+        return msg('waiting/follows-other', '{voter} follows {leader}', {
+          voter: `n${voter}`,
+          leader: `n${member.leader}`,
+        });
+      return msg('waiting/no-response', '{voter} has not answered', { voter: `n${voter}` });
     });
-    return reasons.length === 0 ? 'nothing is missing but time' : reasons.join('; ');
+    return reasons.length === 0
+      ? msg('waiting/only-time', 'nothing is missing but time')
+      : reasons.reduce((first, second) => msg('waiting/reasons', '{first}; {second}', { first, second }));
   }
 
   /** What keeps `voter` from answering `asker`; null if nothing does. */
-  private hindrance(asker: number, voter: number): string | null {
+  private hindrance(asker: number, voter: number): StructuredMessage | null {
     const process = this.process(voter);
     const away = this.absence(process);
     if (away !== null) return away;
     const trouble = this.linkTrouble(asker, voter) ?? this.linkTrouble(voter, asker);
-    if (trouble !== null) return `can not answer: ${trouble}`;
-    return process.disk.stalled ? 'can not answer: its disk completes no sync' : null;
+    if (trouble !== null) return msg('waiting/unreachable', 'can not answer: {reason}', { reason: trouble });
+    return process.disk.stalled
+      ? msg('waiting/cannot-sync', 'can not answer: its disk completes no sync')
+      : null;
   }
 
-  private linkTrouble(from: number, to: number): string | null {
+  private linkTrouble(from: number, to: number): StructuredMessage | null {
     if (!this.disturbed.has(linkName(from, to))) return null;
     const { network } = this.cluster.world;
-    const what = network.isOpen(from, to) ? 'holds back what is sent' : 'is cut';
-    return `the link from ${this.nameOf(from)} to ${this.nameOf(to)} ${what}`;
+    const what = network.isOpen(from, to)
+      ? msg('waiting/link-clogged', 'holds back what is sent')
+      : msg('waiting/link-partitioned', 'is cut');
+    return msg('waiting/link', 'the link from {from} to {to} {state}', {
+      from: this.nameOf(from),
+      to: this.nameOf(to),
+      state: what,
+    });
   }
 
   private nameOf(endpoint: number): string {
-    return this.cluster.world.nameOf(endpoint);
+    return this.cluster.world.shared.nameOf(endpoint);
   }
 }
 
 const roleWords = {
-  leader: 'leads',
-  follower: 'follows in',
-  candidate: 'stands for election in',
-  preCandidate: 'asks whether it may stand for election after',
+  leader: (term: number) => msg('waiting/leader', 'leads term {term}', { term }),
+  follower: (term: number) => msg('waiting/follower', 'follows in term {term}', { term }),
+  candidate: (term: number) => msg('waiting/candidate', 'stands for election in term {term}', { term }),
+  preCandidate: (term: number) =>
+    msg('waiting/pre-candidate', 'asks whether it may stand for election after term {term}', { term }),
 } as const;
 
-function diskWords({ disk, member }: MemberProcess): string {
-  if (member === null) return '';
-  if (disk.stalled) return '; its disk completes no sync';
+function withDiskState(state: StructuredMessage, { disk, member }: MemberProcess): StructuredMessage {
+  if (member === null) return state;
+  if (disk.stalled) return msg('waiting/disk-stalled', '{state}; its disk completes no sync', { state });
   const { syncMinNs, syncMeanNs } = disk.latency;
   const usual = defaultDiskLatency.syncMinNs + defaultDiskLatency.syncMeanNs;
   // Ten times as slow as usual may be what everybody waits for.
-  if (syncMinNs + syncMeanNs < 10 * usual) return '';
-  return `; a sync of its disk takes ${Math.round((syncMinNs + syncMeanNs) / nsPerMs)} ms on average`;
+  if (syncMinNs + syncMeanNs < 10 * usual) return state;
+  return msg('waiting/disk-slow', '{state}; a sync of its disk takes {syncMs} ms on average', {
+    state,
+    syncMs: Math.round((syncMinNs + syncMeanNs) / nsPerMs),
+  });
+}
+
+type Overdue = PendingMessage<'seconds'>;
+
+/** A deadline restarts when any field changes, because that shows progress. */
+function obligationKey({ messageId, fields }: StructuredMessage): string {
+  return messageId + JSON.stringify(fields);
 }
 
 function linkName(from: number, to: number): string {
   return `${from}->${to}`;
 }
 
-function names(members: readonly number[]): string {
-  return members.length === 0 ? 'nobody' : members.map((member) => `n${member}`).join(', ');
+function names(members: readonly number[]): MessageField {
+  return members.length === 0 ? msg('waiting/nobody', 'nobody') : members.map((member) => `n${member}`);
 }
 
 // --- what must happen in time
@@ -232,7 +322,7 @@ function names(members: readonly number[]): string {
 interface Duty {
   readonly withinMs: number;
   /** Who owes it now, though nothing stands in the way: what is wrong, in words that change with any progress. */
-  readonly owed: (trouble: Trouble) => readonly string[];
+  readonly owed: (trouble: Trouble) => readonly Overdue[];
 }
 
 const lookEveryNs = 100 * nsPerMs;
@@ -245,20 +335,42 @@ const duties: readonly Duty[] = [
     owed: (trouble) =>
       trouble.leaders
         .filter((leader) => trouble.isDeafened(leader))
-        .map(({ number, member }) => `n${number} leads term ${member?.term}, and hears no quorum`),
+        .map(
+          ({ number, member }) =>
+            (context) =>
+              msg(
+                'liveness/leader-without-quorum',
+                'for {seconds} s {member} leads term {term}, and hears no quorum',
+                { ...context, member: `n${number}`, term: member?.term ?? null },
+              ),
+        ),
   },
   {
     withinMs: 3500,
     owed: (trouble) =>
       trouble.leaders.flatMap(({ number, member }) => {
         const to = member?.transferee ?? 0;
-        return to === 0 ? [] : [`n${number} hands over to n${to}, and takes no writes meanwhile`];
+        return to === 0
+          ? []
+          : [
+              (context) =>
+                msg(
+                  'liveness/transfer-stuck',
+                  'for {seconds} s {member} hands over to {to}, and takes no writes meanwhile',
+                  { ...context, member: `n${number}`, to: `n${to}` },
+                ),
+            ];
       }),
   },
   {
     withinMs: 10_000,
     owed: (trouble) =>
-      trouble.somebodyLeads || !trouble.hasQuorum ? [] : ['nobody leads, and a quorum is well'],
+      trouble.somebodyLeads || !trouble.hasQuorum
+        ? []
+        : [
+            (context) =>
+              msg('liveness/no-leader', 'for {seconds} s nobody leads, and a quorum is well', context),
+          ],
   },
   {
     withinMs: 10_000,
@@ -267,7 +379,12 @@ const duties: readonly Duty[] = [
         .filter(({ member }) => member !== null && member.appliedIndex < member.commitIndex)
         .map(
           ({ number, member }) =>
-            `n${number} has applied ${member?.appliedIndex} entries, and more are committed`,
+            (context) =>
+              msg(
+                'liveness/apply-stuck',
+                'for {seconds} s {member} has applied {appliedIndex} entries, and more are committed',
+                { ...context, member: `n${number}`, appliedIndex: member?.appliedIndex ?? null },
+              ),
         ),
   },
   {
@@ -278,7 +395,12 @@ const duties: readonly Duty[] = [
         .filter(({ member }) => member?.store?.compacting === true)
         .map(
           ({ number, member }) =>
-            `n${number} has not ended the compaction at revision ${member?.store?.compactRevision}`,
+            (context) =>
+              msg(
+                'liveness/compaction-stuck',
+                'for {seconds} s {member} has not ended the compaction at revision {compactRevision}',
+                { ...context, member: `n${number}`, compactRevision: member?.store?.compactRevision ?? null },
+              ),
         ),
   },
   {
@@ -286,7 +408,12 @@ const duties: readonly Duty[] = [
     owed: (trouble) =>
       trouble.followed.map(
         ({ number, member }) =>
-          `n${number} knows ${member?.commitIndex} entries to be committed, and its leader knows more`,
+          (context) =>
+            msg(
+              'liveness/commit-stuck',
+              'for {seconds} s {member} knows {commitIndex} entries to be committed, and its leader knows more',
+              { ...context, member: `n${number}`, commitIndex: member?.commitIndex ?? null },
+            ),
       ),
   },
   {
@@ -295,7 +422,14 @@ const duties: readonly Duty[] = [
     owed: ({ well, calmFromNs, cluster }) =>
       (calmFromNs <= cluster.world.scheduler.nowNs ? well : [])
         .filter(({ config, member }) => member?.state?.membership.get(config.id)?.clientUrls.length === 0)
-        .map(({ number }) => `n${number} has not told the others its name`),
+        .map(
+          ({ number }) =>
+            (context) =>
+              msg('liveness/name-unpublished', 'for {seconds} s {member} has not told the others its name', {
+                ...context,
+                member: `n${number}`,
+              }),
+        ),
   },
   // Followers tell each other nothing by themselves, and would refuse every change of the members.
   {
@@ -304,7 +438,14 @@ const duties: readonly Duty[] = [
       (calmFromNs <= world.scheduler.nowNs ? well : []).flatMap(({ number, hearing }) =>
         well
           .filter((other) => other.number !== number && hearing.isSilent(other.number))
-          .map((other) => `n${number} hears nothing of n${other.number}, and all is well`),
+          .map(
+            (other) => (context) =>
+              msg(
+                'liveness/peer-silent',
+                'for {seconds} s {member} hears nothing of {peer}, and all is well',
+                { ...context, member: `n${number}`, peer: `n${other.number}` },
+              ),
+          ),
       ),
   },
   // A revoke that was lost is proposed again after 3 s; a leader looks for what has run out every half second.
@@ -324,7 +465,15 @@ const duties: readonly Duty[] = [
       well
         .filter(({ member }) => member?.role !== 'leader' && member?.state?.lessor.isPrimary === true)
         .filter(({ disk }) => disk.busyUntilNs < cluster.world.scheduler.nowNs + lookEveryNs)
-        .map(({ number }) => `n${number} does not lead, and lets leases run out`),
+        .map(
+          ({ number }) =>
+            (context) =>
+              msg(
+                'liveness/follower-expires-leases',
+                'for {seconds} s {member} does not lead, and lets leases run out',
+                { ...context, member: `n${number}` },
+              ),
+        ),
   },
   {
     // Less than a lost read takes to be asked again.
@@ -336,7 +485,14 @@ const duties: readonly Duty[] = [
           const fromNs = envelope.request.kind === 'range' ? trouble.cluster.world.scheduler.nowNs : cameNs;
           if (fromNs < trouble.calmFromNs || !isPrompt(envelope.request, trouble)) continue;
           const what = envelope.request.kind.replaceAll('_', ' ');
-          return [`n${number} leaves the ${what} of call ${envelope.operation} unanswered, and all is well`];
+          return [
+            (context) =>
+              msg(
+                'liveness/request-unanswered',
+                'for {seconds} s {member} leaves the {request} of call {operation} unanswered, and all is well',
+                { ...context, member: `n${number}`, request: what, operation: envelope.operation },
+              ),
+          ];
         }
         return [];
       }),
@@ -350,7 +506,13 @@ const duties: readonly Duty[] = [
         .filter(({ member }) => member?.leader !== 0 && member?.state?.membership.removed().length === 0)
         .filter(({ disk }) => disk.busyUntilNs < cluster.world.scheduler.nowNs + lookEveryNs)
         .map(
-          ({ number }) => `n${number} knows a leader, and does not propose the put that has waited for one`,
+          ({ number }) =>
+            (context) =>
+              msg(
+                'liveness/proposal-stuck',
+                'for {seconds} s {member} knows a leader, and does not propose the put that has waited for one',
+                { ...context, member: `n${number}` },
+              ),
         ),
   },
   {
@@ -366,7 +528,12 @@ const duties: readonly Duty[] = [
         .filter(({ disk }) => disk.busyUntilNs < cluster.world.scheduler.nowNs + lookEveryNs)
         .map(
           ({ number, beatNs }) =>
-            `n${number} leads, and has sent no heartbeat since ${Math.round(Math.max(0, beatNs) / nsPerMs)} ms`,
+            (context) =>
+              msg(
+                'liveness/no-heartbeat',
+                'for {seconds} s {member} leads, and has sent no heartbeat since {sinceNs}',
+                { ...context, member: `n${number}`, sinceNs: Math.max(0, beatNs) },
+              ),
         ),
   },
   {
@@ -375,7 +542,14 @@ const duties: readonly Duty[] = [
       cluster.clients.flatMap((client) =>
         client
           .unrenewed(calmFromNs)
-          .map((lease) => `c${client.number} keeps lease ${lease}, and does not renew it`),
+          .map(
+            (lease) => (context) =>
+              msg(
+                'liveness/lease-not-renewed',
+                'for {seconds} s {client} keeps lease {lease}, and does not renew it',
+                { ...context, client: `c${client.number}`, lease: String(lease) },
+              ),
+          ),
       ),
   },
   // After a time in which a stream that broke is opened anew.
@@ -387,7 +561,14 @@ const duties: readonly Duty[] = [
       cluster.clients.flatMap(({ number, unaskedWatch, lastStream }) =>
         unaskedWatch === undefined
           ? []
-          : [`c${number} asks nobody for watch ${unaskedWatch.id} (its last stream: ${lastStream})`],
+          : [
+              (context) =>
+                msg(
+                  'liveness/watch-not-resumed',
+                  'for {seconds} s {client} asks nobody for watch {watch} (its last stream: {lastStream})',
+                  { ...context, client: `c${number}`, watch: unaskedWatch.id, lastStream },
+                ),
+            ],
       ),
   },
   {
@@ -395,7 +576,15 @@ const duties: readonly Duty[] = [
     owed: ({ cluster }) =>
       cluster.clients
         .filter(({ isOverdue }) => isOverdue)
-        .map(({ number }) => `c${number} waits on, though its time is up`),
+        .map(
+          ({ number }) =>
+            (context) =>
+              msg(
+                'liveness/client-timeout-missed',
+                'for {seconds} s {client} waits on, though its time is up',
+                { ...context, client: `c${number}` },
+              ),
+        ),
   },
 ];
 
@@ -403,7 +592,7 @@ const duties: readonly Duty[] = [
 function forgotten(
   { number, serves, clock, config, disk, member, openRequests, openV2Calls }: MemberProcess,
   nowNs: number,
-): string[] {
+): Overdue[] {
   if (!serves || !clock.isTrue) return [];
   const lateNs = nowNs - config.requestTimeoutMs * nsPerMs;
   for (const { cameNs, envelope } of openRequests.values()) {
@@ -411,16 +600,31 @@ function forgotten(
     const { kind } = envelope.request;
     const isAtWork =
       kind === 'compact' ? member?.store?.compacting === true : kind === 'defragment' && disk.busyUntilNs > 0;
-    if (!isAtWork) return [`n${number} leaves call ${envelope.operation} unanswered, and its time is over`];
+    if (!isAtWork)
+      return [
+        (context) =>
+          msg(
+            'liveness/timeout-missed',
+            'for {seconds} s {member} leaves call {operation} unanswered, and its time is over',
+            { ...context, member: `n${number}`, operation: envelope.operation },
+          ),
+      ];
   }
   const [oldest] = openV2Calls.values();
   return oldest === undefined || oldest.cameNs > lateNs
     ? []
-    : [`n${number} leaves v2 call ${oldest.call} unanswered, and its time is over`];
+    : [
+        (context) =>
+          msg(
+            'liveness/v2-timeout-missed',
+            'for {seconds} s {member} leaves v2 call {call} unanswered, and its time is over',
+            { ...context, member: `n${number}`, call: oldest.call },
+          ),
+      ];
 }
 
 /** Watches that have asked to hear of the revision when nothing happens, and have heard nothing for more than two intervals of calm. */
-function unnotified({ cluster: { clients, world }, calmFromNs, laggedNs }: Trouble): string[] {
+function unnotified({ cluster: { clients, world }, calmFromNs, laggedNs }: Trouble): Overdue[] {
   const fromNs = world.scheduler.nowNs - 3 * world.knob('watchProgressIntervalMs') * nsPerMs;
   if (Math.max(calmFromNs, laggedNs) > fromNs) return [];
   return clients
@@ -429,7 +633,14 @@ function unnotified({ cluster: { clients, world }, calmFromNs, laggedNs }: Troub
       const last = responses.at(-1);
       const hasBegun = last !== undefined && (request.start_revision ?? 0) <= last.response.header.revision;
       return request.progress_notify === true && hasBegun && last.ns < fromNs
-        ? [`watch ${id} of ${client} is told of no progress after its ${responses.length} answers`]
+        ? [
+            (context) =>
+              msg(
+                'liveness/no-progress-notification',
+                'for {seconds} s watch {watch} of {client} is told of no progress after its {responses} answers',
+                { ...context, watch: id, client: client ?? null, responses: responses.length },
+              ),
+          ]
         : [];
     });
 }
@@ -442,7 +653,7 @@ function awaitsNext({ watches, store }: MemberState): boolean {
 }
 
 /** The lease that a leader should revoke next, if it ran out after `fromNs`. Not while that would be dropped or refused. */
-function unrevoked({ leaders, well }: Trouble, fromNs: number): string[] {
+function unrevoked({ leaders, well }: Trouble, fromNs: number): Overdue[] {
   return leaders.flatMap((leader) => {
     const { number, member, clock } = leader;
     const state = member?.transferee === 0 && well.includes(leader) ? member.state : null;
@@ -453,7 +664,14 @@ function unrevoked({ leaders, well }: Trouble, fromNs: number): string[] {
     );
     const [first] = over.sort((a, b) => a.expiryMs - b.expiryMs);
     if (first === undefined || first.expiryMs * nsPerMs < fromNs) return [];
-    return [`n${number} leads term ${member?.term}, and lease ${first.id} has run out`];
+    return [
+      (context) =>
+        msg(
+          'liveness/lease-not-revoked',
+          'for {seconds} s {member} leads term {term}, and lease {lease} has run out',
+          { ...context, member: `n${number}`, term: member?.term ?? null, lease: String(first.id) },
+        ),
+    ];
   });
 }
 
@@ -547,12 +765,13 @@ export class Duties {
     this.sinceNs = new Map();
     for (const { withinMs, owed } of duties) {
       for (const words of owed(trouble)) {
-        const key = `${withinMs} ${words}`;
+        const description = words({ seconds: withinMs / 1000 });
+        const key = obligationKey(description);
         const since = before.get(key) ?? nowNs;
         this.sinceNs.set(key, since);
         if (nowNs - since < withinMs * nsPerMs) continue;
         this.sinceNs.set(key, Infinity);
-        invariants.violate('duties', `for ${withinMs / 1000} s ${words}`, []);
+        invariants.violate('duties', description, []);
       }
     }
   }
@@ -574,7 +793,10 @@ interface Chore {
   /** How long it may wait by its own settings. */
   readonly waitsMs: (config: MemberConfig) => number;
   /** What is undone, in words that change with any progress; null: nothing. `hasApplied`: since the last look. */
-  readonly undone: (process: MemberProcess, hasApplied: boolean) => string | null;
+  readonly undone: (
+    process: MemberProcess,
+    hasApplied: boolean,
+  ) => PendingMessage<'seconds' | 'member'> | null;
 }
 
 const choresEveryNs = 1000 * nsPerMs;
@@ -593,14 +815,24 @@ const chores: readonly Chore[] = [
     undone: ({ member, syncsDone }) =>
       (member?.state?.backend.pendingOperations ?? 0) === 0
         ? null
-        : `keeps changes from its backend's file, which has had ${syncsDone.backend} syncs`,
+        : (context) =>
+            msg(
+              'maintenance/backend-not-committed',
+              "for {seconds} s {member} keeps changes from its backend's file, which has had {syncs} syncs",
+              { ...context, syncs: syncsDone.backend },
+            ),
   },
   {
     waitsMs: () => 0,
     // It is after an entry that a member asks whether one is due.
     undone: ({ member, snapshotIndex, config }, hasApplied) =>
       hasApplied && (member?.appliedIndex ?? 0) - snapshotIndex > config.snapshotCount
-        ? `is more than ${config.snapshotCount} entries past its snapshot at entry ${snapshotIndex}`
+        ? (context) =>
+            msg(
+              'maintenance/snapshot-overdue',
+              'for {seconds} s {member} is more than {snapshotCount} entries past its snapshot at entry {snapshotIndex}',
+              { ...context, snapshotCount: config.snapshotCount, snapshotIndex },
+            )
         : null,
   },
   {
@@ -611,7 +843,14 @@ const chores: readonly Chore[] = [
       // A file is of no use when the next one, too, begins before the snapshot.
       const isOld = (name: string): boolean => indexIn(name) < snapshotIndex;
       const isSpare = files.length > Math.max(1, config.walFilesKept) && files.slice(0, 2).every(isOld);
-      return isSpare ? `keeps the log file ${files[0]}, which nothing needs` : null;
+      return isSpare
+        ? (context) =>
+            msg(
+              'maintenance/wal-not-purged',
+              'for {seconds} s {member} keeps the log file {file}, which nothing needs',
+              { ...context, file: files[0] ?? null },
+            )
+        : null;
     },
   },
   {
@@ -620,7 +859,14 @@ const chores: readonly Chore[] = [
       const files = disk.list(snapDirectory).filter((name) => name.endsWith('.snap'));
       const isOld = indexIn(files[0] ?? '') < snapshotIndex;
       const isSpare = files.length > config.snapshotFilesKept && isOld;
-      return isSpare ? `keeps the snapshot ${files[0]}, which nothing needs` : null;
+      return isSpare
+        ? (context) =>
+            msg(
+              'maintenance/snapshot-not-purged',
+              'for {seconds} s {member} keeps the snapshot {file}, which nothing needs',
+              { ...context, file: files[0] ?? null },
+            )
+        : null;
     },
   },
   {
@@ -629,7 +875,14 @@ const chores: readonly Chore[] = [
       const isOld = (name: string): boolean =>
         name.endsWith('.snap.db') && indexIn(name) < (member?.appliedIndex ?? 0);
       const old = disk.list(snapDirectory).find(isOld);
-      return old === undefined ? null : `keeps the snapshot ${old}, which nothing needs`;
+      return old === undefined
+        ? null
+        : (context) =>
+            msg(
+              'maintenance/snapshot-not-purged',
+              'for {seconds} s {member} keeps the snapshot {file}, which nothing needs',
+              { ...context, file: old },
+            );
     },
   },
   {
@@ -637,7 +890,14 @@ const chores: readonly Chore[] = [
     undone({ disk }) {
       const left = disk.busyUntilNs > 0 ? [] : disk.list(snapDirectory);
       const name = left.find((each) => each.includes('.tmp'));
-      return name === undefined ? null : `keeps the half-made file ${name}`;
+      return name === undefined
+        ? null
+        : (context) =>
+            msg(
+              'maintenance/temporary-file-kept',
+              'for {seconds} s {member} keeps the half-made file {file}',
+              { ...context, file: name },
+            );
     },
   },
   {
@@ -647,7 +907,12 @@ const chores: readonly Chore[] = [
       const others = isOwed ? (member.configuration?.voters ?? []).filter((each) => each !== number) : [];
       if (others.length === 0) return null;
       const counts = others.map((each) => hashesAsked[each] ?? 0);
-      return `has not compared its data with those of ${names(others)} (so far: ${counts.join(', ')} times)`;
+      return (context) =>
+        msg(
+          'maintenance/corruption-check-overdue',
+          'for {seconds} s {member} has not compared its data with those of {others} (so far: {counts} times)',
+          { ...context, others: names(others), counts },
+        );
     },
   },
 ];
@@ -678,13 +943,13 @@ class Chores {
       for (const { waitsMs, undone } of chores) {
         const words = undone(process, hasApplied);
         if (words === null) continue;
-        const key = `${number} ${incarnation} ${words}`;
-        const since = before.get(key) ?? nowNs;
         const withinMs = waitsMs(config) + choreGraceMs;
+        const description = words({ seconds: withinMs / 1000, member: `n${number}` });
+        const key = `${incarnation} ${obligationKey(description)}`;
+        const since = before.get(key) ?? nowNs;
         const isLate = nowNs - since >= withinMs * nsPerMs;
         this.sinceNs.set(key, isLate ? Infinity : since);
-        if (isLate)
-          invariants.violate('housekeeping', `for ${withinMs / 1000} s n${number} ${words}`, [number]);
+        if (isLate) invariants.violate('housekeeping', description, [number]);
       }
     }
   }
@@ -710,7 +975,7 @@ class Trouble {
     const { network, scheduler } = cluster.world;
     this.cluster = cluster;
     this.isNetworkWell =
-      network.hasParameters(cluster.interventions.usualLinks) &&
+      network.hasParameters(cluster.world.shared.links) &&
       !network.hasOwnSettings() &&
       !network.isClogged(scheduler.nowNs);
     this.voters = cluster.world.roster.voters;

@@ -6,7 +6,7 @@
  * durable, the end of the log was replaced, the member has stopped cleanly, or it is in the midst of a snapshot or a defragmentation.
  */
 import { AssertionError } from '../../../core/base/assert.ts';
-import { crc32c } from '../../../core/base/bytes.ts';
+import { crc32c } from '../../../core/base/crc32c.ts';
 import type { BugSwitches } from '../../../core/bugs.ts';
 import { nsPerMs } from '../../../core/limits.ts';
 import { noFailpoint } from '../../../core/ports.ts';
@@ -37,10 +37,11 @@ import type { VirtualDisk } from '../../world/disk/disk.ts';
 import type { CrashMode } from '../../world/disk/faults.ts';
 import { diskAfterCrash } from '../../world/disk/image.ts';
 import type { RandomStream } from '../../world/random.ts';
-import type { TokenHolder } from './audit.ts';
-import { type Start, unreadableIn } from './conduct.ts';
+import type { TokenHolder } from './backend_invariants.ts';
+import { type Start, unreadableIn } from './ordering_invariants.ts';
 import { inSnapshot } from './invariants.ts';
 import type { World } from './world.ts';
+import { msg, type StructuredMessage } from '../../base/message.ts';
 
 const { append: kindAppend, apply: kindApply, commit: kindCommit, role: kindRole, vote: kindVote } = Kind;
 
@@ -149,11 +150,11 @@ export class Observation implements MemberObserver {
   }
 
   /** It does something that rests on its log. Whether the power was lost before its start it can't know, so that excuses nothing. */
-  relies(does: string): void {
+  relies(use: keyof typeof logUses): void {
     if (!this.hasFoundLog) return;
     this.hasFoundLog = false;
     const { number, syncsDone } = this.process;
-    this.world.invariants.conduct.onRelied(number, does, syncsDone.log > this.logSyncsAtStart);
+    this.world.invariants.conduct.onRelied(number, logUses[use], syncsDone.log > this.logSyncsAtStart);
   }
 
   onAppend(entries: readonly Entry[], previousTerm: number): void {
@@ -232,7 +233,12 @@ export class Observation implements MemberObserver {
   onSnapshotSent({ index, term }: SnapshotMetadata): void {
     const { number, config, member } = this.process;
     const { upkeep, answers } = this.world.invariants;
-    answers.onTold(number, `term of entry ${index}`, `${term}`, `${member?.termAt(index)}`);
+    answers.onTold(
+      number,
+      msg('status/entry-term', 'term of entry {index}', { index }),
+      `${term}`,
+      `${member?.termAt(index)}`,
+    );
     upkeep.onSnapshotSent(number, ++this.snapshotsUnderWay, config.snapshotsInFlightMax);
   }
 
@@ -263,7 +269,7 @@ export class Observation implements MemberObserver {
         entry.index,
         world.invariants.logs.holds(process.number, entry.index, entry.term),
       );
-    this.relies('applies an entry');
+    this.relies('apply');
     // Ids are made of its clock's time.
     const read =
       entry.index === this.acknowledgedIndex && entry.type === EntryType.normal && process.clock.isTrue
@@ -461,7 +467,7 @@ export class Observation implements MemberObserver {
   }
 
   /** A start reads all files, so it is rehearsed at ever fewer moments of a kind: the rarer a kind, the more of it is seen. */
-  private rehearse(member: Member, did: string): void {
+  private rehearse(member: Member, did: keyof typeof crashPoints): void {
     const kind = did + this.logFileWords();
     this.snapshotMoment = null;
     // A moment that can't be rehearsed does not use up those of the others.
@@ -470,7 +476,7 @@ export class Observation implements MemberObserver {
     if (!rehearsedMoments.includes(count)) return;
     // What has just been written is only in the page cache.
     const mode = this.hasReplacedTail ? 'keep' : count % 2 === 1 ? 'drop' : 'tear';
-    this.losePower(member, did, mode, this.world.random.fork(`rehearsal/${kind}/${count}`));
+    this.losePower(member, crashPoints[did], mode, this.world.random.fork(`rehearsal/${kind}/${count}`));
   }
 
   /** Where a file of the log ends is a kind of its own: there a start must choose the right one. */
@@ -494,7 +500,12 @@ export class Observation implements MemberObserver {
     if (member === null || this.counted(step) !== 1) return;
     const random = this.world.random.fork(`rehearsal/${step}`);
     if (random.chance(1, 4))
-      this.losePower(member, `is at ${site}`, random.pick(['keep', 'drop', 'tear']), random);
+      this.losePower(
+        member,
+        msg('storage/at-failpoint', 'is at {site}', { site }),
+        random.pick(['keep', 'drop', 'tear']),
+        random,
+      );
   }
 
   private counted(kind: string): number {
@@ -506,7 +517,7 @@ export class Observation implements MemberObserver {
 
   private losePower(
     { appliedIndex, failed, stopped, state }: Member,
-    did: string,
+    did: StructuredMessage,
     mode: CrashMode,
     random: RandomStream,
   ): void {
@@ -607,6 +618,20 @@ export class Observation implements MemberObserver {
     seen.leader = leader;
   }
 }
+
+/** Where crash recovery is tested. The keys label random streams, so changing one changes what is tested. */
+const crashPoints = {
+  'has saved a snapshot': msg('storage/saved-snapshot', 'has saved a snapshot'),
+  'has installed a snapshot': msg('storage/installed-snapshot', 'has installed a snapshot'),
+  'has stopped cleanly': msg('storage/stopped-cleanly', 'has stopped cleanly'),
+  'has replaced the end of its log': msg('storage/replaced-tail', 'has replaced the end of its log'),
+};
+
+const logUses = {
+  apply: msg('storage/applies-entry', 'applies an entry'),
+  acknowledge: msg('storage/acknowledges-entries', 'acknowledges entries'),
+  vote: msg('storage/votes', 'votes'),
+};
 
 type Found = Start & Pick<RecoveryFacts, 'snapshotTerm' | 'entries'>;
 

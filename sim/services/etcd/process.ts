@@ -12,7 +12,8 @@ import { errors } from '../../../core/api/errors.ts';
 import type { ClientRequest, ClientResponse } from '../../../core/api/rpcs.ts';
 import type { WatchResponse } from '../../../core/api/watch.ts';
 import { AssertionError } from '../../../core/base/assert.ts';
-import { type ByteString, crc32c, emptyByteString, fromText, toBytes } from '../../../core/base/bytes.ts';
+import { type ByteString, emptyByteString, fromText, toBytes } from '../../../core/base/bytes.ts';
+import { crc32c } from '../../../core/base/crc32c.ts';
 import { type NodeId, nodeId, NodeIdTable, type RequestId, requestId } from '../../../core/base/ids.ts';
 import { type BugId, type BugSwitches, isBugId } from '../../../core/bugs.ts';
 import { nsPerMs } from '../../../core/limits.ts';
@@ -44,20 +45,15 @@ import { type DiskWatch, VirtualMachine } from '../../run/machine.ts';
 import { Kind, logLevelNames } from '../../trace/kinds.ts';
 import type { CrashOutcome, SyncCompletion } from '../../world/disk/disk.ts';
 import type { RandomStream } from '../../world/random.ts';
-import { type Answering, BookedTokens, dueRefusal, Hearing, likeWatch } from './answers.ts';
-import type { TokenHolder } from './audit.ts';
+import { type Answering, BookedTokens, dueRefusal, Hearing, likeWatch } from './response_invariants.ts';
+import type { TokenHolder } from './backend_invariants.ts';
+import { ArmedFailpoints } from './failpoints.ts';
 import { inSnapshot } from './invariants.ts';
 import { memberSettingsOf } from './knobs.ts';
 import { Observation, type SyncsDone } from './observation.ts';
 import type { PeerAnswerEnvelope, StreamEnvelope, StreamFrame } from './streams.ts';
 import type { RequestEnvelope, Transport } from './transport.ts';
 import { adminEndpoint, Ev, type World, type WorldOptions } from './world.ts';
-
-/** What stands before a member for clients that speak gRPC and HTTP (sim/runtimes/node). It ends with the process. */
-export interface Faces {
-  readonly answers: Required<Pick<EtcdNetwork, 'respond' | 'respondV2' | 'sendWatch' | 'closeWatch'>>;
-  end(): void;
-}
 
 interface OpenRequest {
   readonly envelope: RequestEnvelope;
@@ -69,12 +65,15 @@ interface OpenRequest {
 interface OpenV2Call {
   /** Its number among all of the run. */
   readonly call: number;
+  /** Takes the response of a request that came through the gateway. */
+  readonly respond: ((answer: V2Answer) => void) | undefined;
   readonly bytes: number;
   readonly cameNs: number;
 }
 
 /** The machine and the process of one member: what survives a crash (the disk) and what does not (the member object). */
 export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, Random {
+  readonly failpoints = new ArmedFailpoints();
   member: Member | null = null;
   appliedRevision = 1;
   heardNs = -Infinity;
@@ -90,8 +89,8 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   /** By member: how often it was asked for the hash of its data. */
   readonly hashesAsked: number[] = [];
   private tokens: BookedTokens | null = null;
-  /** Where real clients are served, instead of the world's own. */
-  faces: Faces | null = null;
+  /** The receivers of the gateway's watch streams, by stream id. */
+  private readonly localStreams = new Map<number, (frame: StreamFrame) => void>();
   /** It was leader at some time. */
   private hasLed = false;
   private pausedNs = 0;
@@ -124,7 +123,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   constructor(world: World, transport: Transport, config: MemberConfig) {
     const syncsDone = { log: 0, newLogFiles: 0, backend: 0 };
     super(
-      world,
+      world.shared,
       config.id,
       logWatch(world, config.id, syncsDone, (path) => this.named(path)),
     );
@@ -261,16 +260,16 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.handle(Input.terminate, cause, 0, null);
   }
 
-  closeStreams(): void {
+  override closeStreams(): void {
     this.transport.watches.closeAll(this.number);
+    super.closeStreams();
   }
 
   protected forget(): void {
     this.transport.watches.memberDown(this.number);
     this.transport.peers.memberDown(this.number);
     this.world.v2Watches.memberDown(this.number);
-    this.faces?.end();
-    this.faces = null;
+    this.localStreams.clear();
     this.member = null;
     this.answeredStreams.clear();
     this.openRequests.clear();
@@ -279,7 +278,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
 
   // --- inputs
 
-  timer(token: Token, incarnation: number): void {
+  override timer(token: Token, incarnation: number): void {
     if (incarnation !== this.incarnation || this.member === null) return;
     this.handle(Input.timer, -1, token, null);
   }
@@ -419,7 +418,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       this.world.invariants.answers.onTaken(this.number, 'watch', due);
   }
 
-  protected onSynced(completion: SyncCompletion, cause: number): void {
+  protected override onSynced(completion: SyncCompletion, cause: number): void {
     this.handle(Input.disk, cause, completion.token, completion.error);
   }
 
@@ -458,19 +457,26 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     }
   }
 
-  /** An input from its faces. Returns the number of a request or a stream, which `input` is given, too. */
-  fromFaces(input: (member: Member, id: RequestId) => void): RequestId {
-    const id = requestId(this.nextRequest++);
-    this.handle(Input.faces, this.cause, id, input);
-    return id;
+  /** Returns the id of a watch stream from a process on this machine, which sends its frames to `frame`. */
+  createLocalStream(receive: (frame: StreamFrame) => void): number {
+    const stream = this.transport.watches.allocateId();
+    this.localStreams.set(stream, receive);
+    return stream;
+  }
+
+  private sendFrame(stream: number, frame: StreamFrame): void {
+    const receive = this.localStreams.get(stream);
+    if (receive === undefined) this.transport.watches.toClient(stream, frame);
+    else receive(frame);
   }
 
   /** A program beside the member asks it something by the v2 API. False: the process does not serve now. */
-  v2Request(call: number, request: V2Request): boolean {
+  v2Request(call: number, request: V2Request, respond?: OpenV2Call['respond']): boolean {
     if (!this.serves) return false;
     const id = requestId(this.nextRequest++);
     this.openV2Calls.set(id, {
       call,
+      respond,
       bytes: request.path.length + request.val.length,
       cameNs: this.world.scheduler.nowNs,
     });
@@ -496,7 +502,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       this.world.invariants.onInput();
     } catch (error) {
       if (error instanceof FailpointCrash) {
-        const row = this.world.say('note', `n${this.number} ${error.message}`, cause);
+        const row = this.world.shared.say('note', `n${this.number} ${error.message}`, cause);
         this.crash(this.disk.hasLied ? 'drop' : 'random', row);
         this.world.onMoment('failpoint', this.number);
         return;
@@ -533,8 +539,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
       this.config.watchResponseBytesMax,
     );
     if (response.fragment) this.world.onMoment('fragment', this.number);
-    this.faces?.answers.sendWatch(stream, response);
-    this.transport.watches.toClient(stream, { kind: 'response', response });
+    this.sendFrame(stream, { kind: 'response', response });
   }
 
   closeWatch(stream: number, reason: string): void {
@@ -542,8 +547,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     this.refusedStream = stream;
     const at = this.answering();
     if (at !== null) this.world.invariants.answers.onStreamRefused(at, reason);
-    this.faces?.answers.closeWatch(stream, reason);
-    this.transport.watches.toClient(stream, { kind: 'closed', reason });
+    this.sendFrame(stream, { kind: 'closed', reason });
   }
 
   answerPeer(id: RequestId, answer: PeerAnswer): void {
@@ -569,12 +573,12 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     const { invariants } = this.world;
     if (message.type === MessageType.appResp && !messageReject(message)) {
       const index = messageIndex(message);
-      this.observation.relies('acknowledges entries');
+      this.observation.relies('acknowledge');
       invariants.onPromisedAppend(this.number, index, this.requireMember().termAt(index));
       if (index > this.requireMember().commitIndex)
         invariants.conduct.onAcknowledged(this.number, message.term, index);
     } else if (message.type === MessageType.voteResp && !messageReject(message)) {
-      this.observation.relies('votes');
+      this.observation.relies('vote');
       invariants.onPromisedVote(this.number, message.term, message.to);
       invariants.conduct.onAgreed(this.number, message.to, message.term);
     } else if (message.type === MessageType.vote) {
@@ -607,14 +611,14 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   }
 
   respondV2(request: RequestId, answer: V2Answer): void {
-    this.faces?.answers.respondV2(request, answer);
     const open = this.openV2Calls.get(request);
     if (open === undefined) return;
     this.openV2Calls.delete(request);
     const at = this.answering();
     if (at !== null && answer.kind === 'refused')
       this.world.invariants.answers.onV2Refusal(at, open.bytes, answer.reason);
-    this.world.v2.answered(open.call, answer);
+    if (open.respond === undefined) this.world.v2.answered(open.call, answer);
+    else open.respond(answer);
   }
 
   private answering(cameNs = this.world.scheduler.nowNs): Answering | null {
@@ -666,7 +670,7 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
   respond(request: RequestId, response: ClientResponse): void {
     if (response.kind === 'lease_keep_alive' && response.lease_keep_alive.TTL > 0) this.renewed();
     const open = this.openRequests.get(request);
-    if (open === undefined) return this.faces?.answers.respond(request, response);
+    if (open === undefined) return;
     const { envelope } = open;
     this.openRequests.delete(request);
     if (response.kind !== 'error') {
@@ -675,10 +679,11 @@ export class MemberProcess extends VirtualMachine implements EtcdNetwork, Log, R
     }
     const at = this.answering(open.cameNs);
     if (at !== null) this.world.invariants.answers.onAnswer(at, envelope.request, response);
+    if (envelope.respond !== undefined) return envelope.respond(response);
     if (envelope.client === adminEndpoint) {
       if (envelope.call === 0) return;
       const text = this.world.admin.answered(envelope.call, response);
-      this.world.say('note', `n${this.number} answers: ${text}`, this.cause);
+      this.world.shared.say('note', `n${this.number} answers: ${text}`, this.cause);
       return;
     }
     this.transport.sendResponse(this.cause, this.number, envelope.client, {
@@ -722,7 +727,6 @@ const Input = {
   stream: 9,
   terminate: 10,
   v2Request: 11,
-  faces: 12,
 } as const;
 
 interface ArrivedCall {
@@ -767,7 +771,6 @@ function giveRare(member: Member, input: number, token: number, payload: unknown
   } else if (input === Input.peerAnswer) member.onPeerAnswer(token, payload as PeerAnswer | null);
   else if (input === Input.terminate) member.stop();
   else if (input === Input.v2Request) member.onV2Request(requestId(token), payload as V2Request);
-  else if (input === Input.faces) (payload as (member: Member, id: number) => void)(member, token);
   else giveFrame(member, token, payload as StreamFrame);
 }
 

@@ -2,26 +2,9 @@
 import type { EtcdClient } from '../../../core/client/api.ts';
 import type { AutoCompaction, MemberLimits } from '../../../core/limits.ts';
 import type { V2Operation, V2Request } from './checkers/v2/operation.ts';
-import type { AnyScenario, Goal } from '../../run/scenario.ts';
-import type { Knobs } from '../../trace/run_info.ts';
 import type { RandomStream } from '../../world/random.ts';
 import type { Script } from '../../world/script.ts';
 import type { V2WatchRequest, V2WatchStart } from './v2.ts';
-
-/** A scenario whose world is a cluster of etcd. */
-export interface Scenario extends AnyScenario<WorkloadClient, RunFacts> {
-  /** Beside its nemesis, faults follow what members do: see strikes.ts. Stories of the catalogue have them, but for calm ones. */
-  readonly strikes?: boolean;
-  /**
-   * The first of the spares has the first member's address, and so on: while a member is down, raft messages for it arrive at the
-   * machine that takes its place, as soon as that runs.
-   */
-  readonly sparesTakeOver?: boolean;
-  /** Settings of every member. */
-  readonly member?: MemberSettings;
-  /** Bounds of members and clients that are not etcd's own. `drawn`: half of the runs draw some from their seed. Absent: none. */
-  readonly knobs?: Knobs | 'drawn';
-}
 
 /** What of a member's configuration a scenario may choose, all of its bounds among it (core/limits.ts); the rest is etcd's default. */
 export interface MemberSettings extends Partial<MemberLimits> {
@@ -42,8 +25,6 @@ export interface MemberSettings extends Partial<MemberLimits> {
   /** The leader compacts by itself. */
   readonly autoCompaction?: AutoCompaction;
 }
-
-export type SometimesGoal = Goal<RunFacts>;
 
 /** What happened in a run, for goals. */
 export interface RunFacts {

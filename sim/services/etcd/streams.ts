@@ -46,9 +46,14 @@ export class WatchTransport {
     this.world = world;
   }
 
+  /** Returns an id that no other stream of the run has. */
+  allocateId(): number {
+    return this.nextStream++;
+  }
+
   /** Opens a stream to a member; returns its id. */
   open(client: number, member: number, window: number, token: ByteString | undefined): number {
-    const stream = this.nextStream++;
+    const stream = this.allocateId();
     this.streams.set(stream, { client, member, lastToMemberNs: 0, lastToClientNs: 0 });
     this.toMember(stream, { kind: 'open', window, token });
     return stream;

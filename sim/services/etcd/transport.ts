@@ -7,7 +7,8 @@
  */
 import type { ClientRequest, ClientResponse } from '../../../core/api/rpcs.ts';
 import { assert } from '../../../core/base/assert.ts';
-import { type ByteString, crc32c } from '../../../core/base/bytes.ts';
+import type { ByteString } from '../../../core/base/bytes.ts';
+import { crc32c } from '../../../core/base/crc32c.ts';
 import type { RequestId } from '../../../core/base/ids.ts';
 import { ProtobufError } from '../../../core/base/protobuf.ts';
 import {
@@ -21,7 +22,7 @@ import {
   MessageType,
 } from '../../../core/raft/message.ts';
 import { decodeMessage, encodeMessage } from '../../../core/raft/wire.ts';
-import type { Forgery } from '../../faults/fault.ts';
+import type { Forgery } from './faults/context.ts';
 import { dropReasons, Kind } from '../../trace/kinds.ts';
 import { type DropReason, otherTraffic, rememberedMessages } from '../../world/network.ts';
 import { snapshotTimeoutNs } from './limits.ts';
@@ -40,6 +41,8 @@ export interface RequestEnvelope {
   readonly operation: number;
   readonly request: ClientRequest;
   readonly token: ByteString | undefined;
+  /** Takes the response instead of the network, if the request came through the member's gateway. */
+  readonly respond?: (response: ClientResponse) => void;
 }
 
 /** The answer on its way back; null when the member's machine refused the connection. */
@@ -67,7 +70,7 @@ interface Travelling {
 }
 
 /** A held message, with what is needed to send it on when its link is mended. */
-export interface Held extends Travelling {
+interface Held extends Travelling {
   /** What the network calls it. */
   readonly sort: number;
 }
@@ -112,7 +115,7 @@ export class Transport {
     const payload: InFlight = world.wireMode ? encodeMessage(message) : message;
     if (passage.fate === 'hold') {
       const held: Held = { kind: Ev.message, sort: type, to, sendEvent, from, payload };
-      world.network.hold(from, to, held, type);
+      this.hold(held);
       return;
     }
     if (passage.corrupt) {
@@ -175,7 +178,7 @@ export class Transport {
       world.scheduler.schedule(passage.deliverNs, Ev.snapshot, to, sendEvent, from, envelope);
     } else if (passage.fate === 'hold') {
       const held: Held = { kind: Ev.snapshot, sort: type, to, sendEvent, from, payload: envelope };
-      world.network.hold(from, to, held, type);
+      this.hold(held);
     } else {
       this.drop(to, sendEvent, from, type, passage.reason);
       this.reportSnapshot(from, to, incarnation, false);
@@ -270,7 +273,7 @@ export class Transport {
       world.facts.dropped(passage.reason);
     } else if (passage.fate === 'hold') {
       const held: Held = { kind, sort: otherTraffic, to, sendEvent, from, payload };
-      world.network.hold(from, to, held);
+      this.hold(held);
     } else if (passage.corrupt) {
       this.sendDamaged(passage.deliverNs, { kind, to, sendEvent, from, payload });
     } else {
@@ -320,14 +323,14 @@ export class Transport {
     }
   }
 
-  /** Sends on what a mended link had held back, in its order, as if it were sent now. */
-  releaseHeld(held: readonly unknown[]): void {
-    const { world } = this;
-    for (const item of held as readonly Held[]) {
-      const passage = world.network.send(item.from, item.to, world.scheduler.nowNs, item.sort);
-      const at = passage.deliverNs >= 0 ? passage.deliverNs : world.scheduler.nowNs;
-      world.scheduler.schedule(at, item.kind, item.to, item.sendEvent, item.from, item.payload);
-    }
+  private hold(item: Held): void {
+    const { network, scheduler } = this.world;
+    const release = (): void => {
+      const passage = network.send(item.from, item.to, scheduler.nowNs, item.sort);
+      const at = passage.deliverNs >= 0 ? passage.deliverNs : scheduler.nowNs;
+      scheduler.schedule(at, item.kind, item.to, item.sendEvent, item.from, item.payload);
+    };
+    network.hold(item.from, item.to, { release, lose: () => this.lose([item], 'loss') }, item.sort);
   }
 
   /** Messages, snapshots and calls that never arrive, for this reason: what waited for its link, or was on its way. */

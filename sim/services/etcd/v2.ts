@@ -6,7 +6,11 @@ import { type ByteString, fromText, toText } from '../../../core/base/bytes.ts';
 import { nsPerSecond } from '../../../core/limits.ts';
 import type { V2Answer } from '../../../core/server/ports.ts';
 import { eventIndex, type NodeView, type V2Event, withoutPrefix } from '../../../core/store/v2/event.ts';
-import { makeV2Request, type ReadV2, type V2Request as StoreRequest } from '../../../core/store/v2/request.ts';
+import {
+  makeV2Request,
+  type ReadV2,
+  type V2Request as StoreRequest,
+} from '../../../core/store/v2/request.ts';
 import { keysNamespace } from '../../../core/store/v2/store.ts';
 import type { V2Watcher } from '../../../core/store/v2/watchers.ts';
 import type {
@@ -27,7 +31,7 @@ const v2Topics = { asked: 'v2-asked', told: 'v2-told' } as const;
 interface Notebook {
   readonly scheduler: { readonly nowNs: number };
   knob(name: 'clientTimeoutMs'): number;
-  noteOf(client: number, topic: string, data: unknown): void;
+  readonly shared: { noteOf(client: number, topic: string, data: unknown): void };
 }
 
 /** Takes a request to the member's process. False: it does not run, or not yet, or the run has no such member. */
@@ -54,7 +58,7 @@ export class V2Calls {
     const { world } = this;
     const callNs = world.scheduler.nowNs;
     const id = ++this.last;
-    world.noteOf(client, v2Topics.asked, { id, input, callNs, callSequence: ++this.sequence });
+    world.shared.noteOf(client, v2Topics.asked, { id, input, callNs, callSequence: ++this.sequence });
     if (!this.sender(member, id, storeRequest(input, callNs)))
       return this.tell(client, id, { status: 'fail' });
     yield* until(() => this.answers.has(id), world.knob('clientTimeoutMs'));
@@ -70,7 +74,12 @@ export class V2Calls {
     outcome: V2Operation['outcome'],
     returnNs = this.world.scheduler.nowNs,
   ): V2Operation['outcome'] {
-    this.world.noteOf(client, v2Topics.told, { id, outcome, returnNs, returnSequence: ++this.sequence });
+    this.world.shared.noteOf(client, v2Topics.told, {
+      id,
+      outcome,
+      returnNs,
+      returnSequence: ++this.sequence,
+    });
     return outcome;
   }
 }
@@ -224,7 +233,7 @@ export class V2Watches {
   }
 
   private note(client: number, topic: keyof typeof v2WatchTopics, data: object): void {
-    this.world.noteOf(client, v2WatchTopics[topic], data);
+    this.world.shared.noteOf(client, v2WatchTopics[topic], data);
   }
 }
 

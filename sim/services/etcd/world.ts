@@ -3,29 +3,27 @@
  * numbered: members from 1, then machines that may join, then the clients. `Ev` is the list of all that can happen next.
  */
 import type { ClientResponse } from '../../../core/api/rpcs.ts';
-import { crc32c, fromText, toBytes } from '../../../core/base/bytes.ts';
+import { fromText, toBytes } from '../../../core/base/bytes.ts';
+import { crc32c } from '../../../core/base/crc32c.ts';
 import type { BugSwitches } from '../../../core/bugs.ts';
 import type { EtcdRequest } from './checkers/history/etcd_history.ts';
-import { AnyWorld, ownEvents, WorldEvent } from '../../run/world.ts';
+import { ownEvents, type World as SharedWorld, WorldEvent } from '../../run/world.ts';
 import type { ImportedRecord, Knobs } from '../../trace/run_info.ts';
 import { hex32 } from '../../trace/trace.ts';
 import type { DiskImage } from '../../world/disk/image.ts';
-import type { DropReason, LinkParameters } from '../../world/network.ts';
+import type { DropReason } from '../../world/network.ts';
 import { type KnobName, knobOf } from './knobs.ts';
 import { Invariants } from './invariants.ts';
 import type { MemberSettings, RunFacts } from './scenario.ts';
-import type { Moment } from './strikes.ts';
 import { V2Calls, V2Watches } from './v2.ts';
 
 export interface WorldOptions {
-  readonly seed: string;
   readonly members: number;
   readonly clients: number;
   /** Machines, numbered after the members, that run nothing until they are added. */
   readonly spares?: number;
-  /** See `Scenario`. */
+  /** See `EtcdOptions`. */
   readonly sparesTakeOver?: boolean;
-  readonly links: LinkParameters;
   readonly bugs: BugSwitches;
   readonly member?: MemberSettings;
   readonly knobs?: Knobs;
@@ -33,10 +31,47 @@ export interface WorldOptions {
   readonly imported?: readonly ImportedDirectory[];
 }
 
+/** What a member has just done, or what was done to it. */
+export type Moment =
+  | 'vote'
+  /** In a term that it knew before. */
+  | 'lateVote'
+  | 'lead'
+  /** It has read its disk. */
+  | 'start'
+  /** A sync of its log has begun. */
+  | 'sync'
+  /** A commit of its backend begins. */
+  | 'commit'
+  /** A change of the members is in its log. */
+  | 'change'
+  | 'snapshotSaved'
+  | 'snapshotSent'
+  /** A snapshot has come to it, and is not on its disk yet. */
+  | 'snapshotCame'
+  | 'snapshotInstalled'
+  | 'alarm'
+  /** It has told a client of its new lease. */
+  | 'lease'
+  /** It has sent a watcher a part of an answer. */
+  | 'fragment'
+  /** It has taken a watch that has to catch up. */
+  | 'watchFromPast'
+  /** It ended at a failpoint. */
+  | 'failpoint';
+
 /** A quarter of all runs send every message through its wire encoding. */
 const wireModeShare = [1, 4] as const;
 
-export class World extends AnyWorld {
+/** The cluster's own state, and direct references to the parts of the world that its hot paths use. */
+export class World {
+  readonly shared: SharedWorld;
+  readonly scheduler: SharedWorld['scheduler'];
+  readonly trace: SharedWorld['trace'];
+  readonly network: SharedWorld['network'];
+  readonly random: SharedWorld['random'];
+  /** The number of members and spares. */
+  readonly machines: number;
   readonly options: WorldOptions;
   readonly facts = new FactCounter();
   readonly invariants: Invariants;
@@ -56,24 +91,24 @@ export class World extends AnyWorld {
   /** A request is in a log that may be no client's. */
   onUnasked: (member: number, request: EtcdRequest) => void = () => undefined;
 
-  constructor(options: WorldOptions) {
-    const { seed, members, clients, spares = 0, links } = options;
-    super(seed, { machines: members + spares, clients }, links);
+  constructor(shared: SharedWorld, options: WorldOptions) {
+    const { members, spares = 0 } = options;
+    this.shared = shared;
+    this.scheduler = shared.scheduler;
+    this.trace = shared.trace;
+    this.network = shared.network;
+    this.random = shared.random;
+    this.machines = members + spares;
     this.options = options;
     this.wireMode = this.random.fork('wire').chance(...wireModeShare);
     const first = Array.from({ length: members }, (_, i) => i + 1);
     this.roster = new Roster(first);
-    this.invariants = new Invariants(this.machines, (member) => this.nameOf(member));
+    this.invariants = new Invariants(this.machines, (member) => shared.nameOf(member));
   }
 
   /** Where a knob stands. */
   knob(name: KnobName): number {
     return knobOf(this.options.knobs ?? {}, name);
-  }
-
-  /** Members and those that may become members. */
-  get machines(): number {
-    return this.sizes.machines;
   }
 
   /** The machine that has a member's address when the member is down; 0: none. */

@@ -7,13 +7,16 @@
 import net from 'node:net';
 import { createInterface } from 'node:readline';
 import { deserialize, serialize } from 'node:v8';
-import type { FileSystem } from '../../runtimes/node/files.ts';
-import type { Loose, NodeProcess } from '../../runtimes/node/process.ts';
-import { addressOf } from '../../runtimes/node/tcp.ts';
-import { filesOn } from '../../runtimes/callback/machine.ts';
-import { type Machine, refused } from '../../runtimes/callback/port.ts';
+import { refused } from '../../run/clients.ts';
+import type { Machine } from '../../runtimes/callback/callback.ts';
+import type { Files } from '../../runtimes/callback/files.ts';
+import type { NodeProcess } from '../../runtimes/node/process.ts';
+import { createProxy } from '../../runtimes/node/protocol.ts';
+import { msg } from '../../base/message.ts';
+import { addressOf } from '../../world/dns.ts';
 import { redis, type RedisProgram } from '../../../scenarios/models/redis_sentinel.ts';
 import { quick } from '../../../scenarios/models/redis_stories.ts';
+import type { RedisCalls } from './service.ts';
 
 const ports = { clients: 6379, peers: 16_379, sentinel: 26_379 };
 /** A link between two servers that says nothing for so long is made anew. */
@@ -27,19 +30,38 @@ interface Node {
   readonly addresses: readonly string[];
 }
 
-export function startRedis(process: NodeProcess, files: FileSystem): void {
-  const addresses = (process.site.hosts.get('redis') ?? []).map(addressOf);
-  const number = addresses.indexOf(addressOf(process.machine.number)) + 1;
+export function startRedis(process: NodeProcess): void {
+  const { call } = process.remote<RedisCalls>();
+  const {
+    read,
+    readText,
+    write,
+    append,
+    rename,
+    remove: unlink,
+    list,
+  } = createProxy((request) => call.disk(request)) as Files;
+  const addresses = call.members().map(addressOf);
+  const number = addresses.indexOf(addressOf(process.spec.machine)) + 1;
   const connections = new Set<Connection>();
-  const log = (text: string): void => process.site.log(process, 'info', text);
+  const log = (text: string): void => process.system.send.log('info', text);
   const program = redis(quick)({
     number,
     members: addresses.map((_, at) => at + 1),
     random: process.random,
     disk: {
-      ...filesOn(process.machine.disk, () => 0),
+      read,
+      readText,
+      write,
+      append,
+      rename,
+      remove: unlink,
+      list,
       sync: (path, then) =>
-        files.sync(`/${path}`, (error) => process.post(() => then(error?.message ?? null))),
+        process.system.send.sync(
+          `/${path}`,
+          process.registerOnce((error) => then(error)),
+        ),
     },
     nowMs: () => process.uptimeMs,
     wallMs: () => process.wallMs,
@@ -63,7 +85,9 @@ export function startRedis(process: NodeProcess, files: FileSystem): void {
     );
     lines.on(
       'line',
-      (line) => line.endsWith('.') && program.onMessage?.(deserialize(Buffer.from(line, 'base64')), from),
+      (line) =>
+        line.endsWith('.') &&
+        program.onMessage?.(deserialize(Buffer.from(line, 'base64')), from, socket.remoteAddress ?? ''),
     );
     const beat = setInterval(
       () => (socket.writable ? socket.write('.') : clearInterval(beat)),
@@ -74,10 +98,10 @@ export function startRedis(process: NodeProcess, files: FileSystem): void {
 }
 
 function sender(addresses: readonly string[]): Machine['send'] {
-  const links = new Map<number, net.Socket>();
+  const links = new Map<number | string, net.Socket>();
   return (to, message) => {
     if (links.get(to)?.writable !== true) {
-      const socket = net.connect(ports.peers, addresses[to - 1]);
+      const socket = net.connect(ports.peers, typeof to === 'string' ? to : addresses[to - 1]);
       const silence = setTimeout(() => socket.destroy(), silenceMs);
       links.set(
         to,
@@ -127,7 +151,7 @@ function firstCommand(text: string): [string[], number] | null {
 }
 
 type Type = 'string' | 'hash' | 'list' | 'set';
-type Stored = [type: Type, value: Loose, expiresMs: number | null];
+type Stored = [type: Type, value: string | readonly Reply[], expiresMs: number | null];
 
 class Connection {
   readonly node: Node;
@@ -165,7 +189,13 @@ class Connection {
     const name = given.toLowerCase();
     const command = Object.hasOwn(commands, name) ? commands[name] : undefined;
     if (command === undefined) {
-      this.node.process.site.missed(this.node.process, `the command ${name.toUpperCase()} is not simulated`);
+      const { name: machine, system } = this.node.process;
+      system.send.notSimulated(
+        msg('redis/unknown-command', '{machine}: the command {command} is not simulated', {
+          machine,
+          command: name.toUpperCase(),
+        }),
+      );
       return new Refusal(`ERR unknown command '${given}'`);
     }
     if (args.length < command.length - 1)
@@ -203,10 +233,10 @@ class Connection {
   }
 
   /** Lets `work` read or change a collection; one that is empty is gone. */
-  private within<Items extends Iterable<unknown>>(
+  private within<Items extends Iterable<Reply>>(
     key: string,
     type: Type,
-    make: (items: Loose) => Items,
+    make: (items: Stored[1]) => Items,
     work: (items: Items) => Reply,
   ): Reply {
     const [, before = [], expiresMs = null] = this.find(key, type) ?? [];
@@ -218,15 +248,15 @@ class Connection {
   }
 
   hash(key: string, work: (fields: Map<string, string>) => Reply): Reply {
-    return this.within(key, 'hash', (items) => new Map<string, string>(items), work);
+    return this.within(key, 'hash', (items) => new Map<string, string>(items as [string, string][]), work);
   }
 
   list(key: string, work: (items: string[]) => Reply): Reply {
-    return this.within(key, 'list', (items) => [...items], work);
+    return this.within(key, 'list', (items) => [...(items as string[])], work);
   }
 
   set(key: string, work: (items: Set<string>) => Reply): Reply {
-    return this.within(key, 'set', (items) => new Set<string>(items), work);
+    return this.within(key, 'set', (items) => new Set(items as string[]), work);
   }
 }
 
@@ -257,7 +287,7 @@ function setString(client: Connection, key: string, value: string, ...options: s
 }
 
 function add(client: Connection, key: string, by: number): number {
-  const sum = integer(client.find(key, 'string')?.[1] ?? '0') + by;
+  const sum = integer((client.find(key, 'string')?.[1] ?? '0') as string) + by;
   setString(client, key, String(sum), 'KEEPTTL');
   return sum;
 }

@@ -367,6 +367,12 @@ export class VirtualDisk implements Disk {
     return file.readStale(offsetBytes, lengthBytes, sector);
   }
 
+  /** Reads a whole file from the page cache for a checker: no fault applies. Null if it does not exist. */
+  peek(path: string): Uint8Array | null {
+    const file = this.names.file(path);
+    return file === null ? null : file.read(0, file.size);
+  }
+
   sizeBytes(path: string): number {
     return this.names.file(path)?.size ?? -1;
   }

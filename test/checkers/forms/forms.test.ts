@@ -297,12 +297,13 @@ function judge(head: object, lines: readonly object[]): Judgement {
 describe('histories of recipes', () => {
   it('are there for every recipe', () => {
     expect(cases.map(({ head }) => head.recipe).sort()).toEqual([...recipeNames].sort());
+    expect(cases.filter(({ lies }) => lies.length === 0)).toEqual([]);
   });
 
   for (const { head, good, lies } of cases) {
     it(`of a ${head.recipe} that is right are accepted`, () => {
       const { verdict, violations, model } = judge(head, good);
-      expect(violations.map(({ sentence }) => sentence)).toEqual([]);
+      expect(violations.map(({ message }) => message)).toEqual([]);
       expect([verdict, model]).toEqual(['linearizable', head.recipe]);
     });
 
@@ -310,8 +311,8 @@ describe('histories of recipes', () => {
       it(`of a ${head.recipe} are rejected: ${words}`, () => {
         const { verdict, violations } = judge(head, [...good, line]);
         expect(verdict).toBe('violation');
-        expect(violations.map(({ sentence }) => sentence).join('\n')).toContain(words);
-        const told = violations.some(({ lines, data }) => lines.length > 0 || data !== undefined);
+        expect(violations.map(({ message }) => message).join('\n')).toContain(words);
+        const told = violations.some(({ details, data }) => details.length > 0 || data !== undefined);
         expect(told).toBe(true);
       });
     }

@@ -53,11 +53,11 @@ describe('a history that tells how far off clocks were', () => {
   const operations = [granted, goneAt(5.2 * second)];
   const verdict = (history: EtcdHistory): string =>
     judgeRecorded(parseRecorded(writeJsonLines(history)), { stepsMax: 1000 }).violations.map(
-      ({ check }) => check,
+      ({ id }) => id,
     )[0] ?? 'none';
 
   it('is judged by them', () => {
-    expect(verdict({ operations, watches: [] })).toBe('lease: no early expiry');
+    expect(verdict({ operations, watches: [] })).toBe('lease/no-early-expiry');
     expect(verdict({ operations, watches: [], clocks })).toBe('none');
   });
 

@@ -279,7 +279,7 @@ it('processes may have names; who only tells what it does is no client', () => {
     '{:process "b", :type :ok, :f :read, :value 2}',
   ];
   const { operations, violations } = judgeRecorded(parseRecorded(lines.join('\n')), { stepsMax: 10_000 });
-  expect([operations, violations[0]?.sentence]).toEqual([2, expect.stringContaining('by process "b"')]);
+  expect([operations, violations[0]?.message]).toEqual([2, expect.stringContaining('by process "b"')]);
 });
 
 it('lists that grow are read as they were written', () => {

@@ -1,10 +1,17 @@
 import { describe, expect, it } from 'vitest';
-import { isJsonLines, parseJsonLines, writeJsonLines } from '../../../sim/services/etcd/checkers/history/json_lines.ts';
-import { toEtcdOperation, toKvOperation } from '../../../sim/checkers/history/registers.ts';
+import {
+  isJsonLines,
+  parseJsonLines,
+  writeJsonLines,
+} from '../../../sim/services/etcd/checkers/history/json_lines.ts';
 import { historyOf } from '../plain_history.ts';
 import { drawFrom, realHistory } from '../linearizability/histories.ts';
 import { realStoreHistory } from '../store/real_store.ts';
 import { watchedHistory } from '../watch/real_watches.ts';
+import {
+  toEtcdOperation,
+  toKvOperation,
+} from '../../../sim/services/etcd/checkers/history/register_conversion.ts';
 
 const shape = {
   operations: 400,

@@ -154,7 +154,7 @@ it.for<readonly [options: Partial<JudgeOptions>, told: string, ...events: readon
   ],
 ])('with what is assumed of keys, %j: %s %s %s', ([options, told, ...events]) => {
   const { violations } = judgeRecorded(parseRecorded(textOf(events)), { stepsMax: 10_000, ...options });
-  expect(violations.slice(0, 1).map(({ sentence }) => sentence)).toEqual(
+  expect(violations.slice(0, 1).map(({ message }) => message)).toEqual(
     told === '' ? [] : [expect.stringContaining(told)],
   );
 });

@@ -215,7 +215,7 @@ describe('a history of', () => {
   it('a bank blames the read that differs from most, also if it is the first', () => {
     const text = ednOf(['0 done read {0 4, 1 5}', '1 done read {0 5, 1 5}', '2 done read {0 3, 1 7}']);
     const { violations } = judgeRecorded(parseRecorded(text), { stepsMax: 1 });
-    expect(violations.map(({ sentence }) => sentence)).toEqual([expect.stringContaining('9 in all, not 10')]);
+    expect(violations.map(({ message }) => message)).toEqual([expect.stringContaining('9 in all, not 10')]);
   });
 
   it('queues may be held to more than they are by themselves, and to nothing else', () => {
@@ -456,6 +456,8 @@ describe('examples of elle-cli', () => {
 it("violations are told in the history's own words", () => {
   const text = ednOf(['0 done write 1', '3 done cas [nil 3]']);
   const [violation] = judgeRecorded(parseRecorded(text), { stepsMax: 1000 }).violations;
-  expect(violation?.sentence).toContain(':cas [nil 3] by process 3');
-  expect(violation?.lines.join('\n')).toContain(':write 1 by process 0, from line 1 to line 2');
+  expect(violation?.message).toContain(':cas [nil 3] by process 3');
+  expect(violation?.details.map((line) => line.message).join('\n')).toContain(
+    ':write 1 by process 0, from line 1 to line 2',
+  );
 });

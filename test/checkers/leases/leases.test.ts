@@ -116,8 +116,8 @@ describe('the time at which a lease has to be gone', () => {
     expect(evident([grant, ...leader, alive(20)])).toEqual([]);
     expect(evident([grant, ...leader, alive(22.5)])).toEqual(['notImmortal']);
     const [found] = checkLeases({ operations: [grant, ...leader, alive(30)] }, {}).violations;
-    expect(found?.sentence).toContain(
-      'found lease 7 alive at 30000 ms; nothing held it after 17010 ms, and the leader of term 1 was at work for',
+    expect(found?.message).toContain(
+      'found lease 7 alive at 30 s; nothing held it after 17.01 s, and the leader of term 1 was at work for',
     );
     // Without the renewal it is sure later, when the leader had the time to apply all that it found.
     expect(evident([grant, ...atWork(1, 0, 40), alive(22.5)])).toEqual([]);

@@ -4,7 +4,7 @@ import type { KvOperation } from '../../../sim/checkers/history/registers.ts';
 import { Wording } from '../../../sim/checkers/linearizability/explanation.ts';
 import { checkLinearizability, kvModelFor } from '../../../sim/checkers/linearizability/keys.ts';
 import { fullModel } from '../../../sim/checkers/linearizability/model.ts';
-import { milliseconds } from '../../../sim/checkers/linearizability/report.ts';
+import { virtualTime } from '../../../sim/checkers/linearizability/report.ts';
 import { type HistoryWriter, writeHistory } from './builders.ts';
 import { drawFrom, realHistory } from './histories.ts';
 import { lies } from './lies.ts';
@@ -79,13 +79,16 @@ const cases: Readonly<Record<string, HistoryWriter>> = {
 };
 
 function transcript(name: string, history: readonly KvOperation[]): string {
-  const wording = new Wording(fullModel(kvModelFor(history)), milliseconds);
+  const wording = new Wording(fullModel(kvModelFor(history)), virtualTime);
   const { verdict, violations } = checkLinearizability(history, { stepsMax: 1_000_000 });
   return [
     `### ${name}`,
-    ...history.map((operation) => `${operation.id}. ${wording.withTimes(operation)}`),
+    ...history.map((operation) => `${operation.id}. ${wording.withTimes(operation).message}`),
     `=> ${verdict}`,
-    ...violations.flatMap(({ check, sentence, lines }) => [`[${check}] ${sentence}`, ...lines]),
+    ...violations.flatMap(({ id, message, details }) => [
+      `[${id}] ${message}`,
+      ...details.map((line) => line.message),
+    ]),
     '',
   ].join('\n');
 }
@@ -150,10 +153,10 @@ describe('explanations', () => {
 });
 
 describe('times in words', () => {
-  it('are milliseconds with up to three decimals, cut and not rounded', () => {
+  it('are truncated to microseconds', () => {
     const words = [0, 999, 1000, 286_000_000, 286_500_000, 286_001_999, 8_640_000_000_000_000].map(
-      milliseconds,
+      (ns) => virtualTime(ns).message,
     );
-    expect(words).toEqual(['0 ms', '0 ms', '0.001 ms', '286 ms', '286.5 ms', '286.001 ms', '8640000000 ms']);
+    expect(words).toEqual(['0 ms', '0 ms', '0.001 ms', '286 ms', '286.5 ms', '286.001 ms', '8640000 s']);
   });
 });

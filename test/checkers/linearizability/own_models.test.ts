@@ -33,8 +33,8 @@ describe("a model of one's own", () => {
     const bad = historyOf([['add', null] as const, ['add', null] as const, ['read', 1] as const]);
     const { verdict, violations } = judgeHistory(bad, counter, options);
     expect(verdict).toBe('violation');
-    expect(violations[0]?.sentence).toContain('"read" = 1 by client 2');
-    expect(violations[0]?.lines.join('\n')).toContain('the state is 2 then');
+    expect(violations[0]?.message).toContain('"read" = 1 by client 2');
+    expect(violations[0]?.details.map((line) => line.message).join('\n')).toContain('the state is 2 then');
   });
 
   it('may be one that chooses: an answer rules out what does not fit', () => {

@@ -64,7 +64,7 @@ describe('histories with a real order behind them', () => {
         planted++;
         const { verdict, violations } = checkLinearizability(lied, { stepsMax });
         expect(verdict, name).toBe('violation');
-        expect(violations[0]?.sentence).toMatch(/by client \d+/);
+        expect(violations[0]?.message).toMatch(/by client \d+/);
       }),
       { numRuns: histories },
     );

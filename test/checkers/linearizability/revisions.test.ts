@@ -11,13 +11,17 @@ function sentencesOf({ history }: HistoryWriter): string[] {
   const { checks, violations } = checkLinearizability(history, { stepsMax: 100_000 });
   expect(checks[0]?.status).toBe('passed');
   expect(checks[1]?.status).toBe(violations.length > 0 ? 'violated' : 'passed');
-  return violations.map(({ sentence }) => sentence);
+  return violations.map(({ message }) => message);
 }
 
 describe('revisions', () => {
   it('that say nothing are not looked at', () => {
     const { checks } = checkLinearizability(writeHistory().put(1, 'x', 'a', 0, 1).history, { stepsMax: 100 });
-    expect(checks[1]).toMatchObject({ name: 'revisions', status: 'passed', detail: '0 revisions seen' });
+    expect(checks[1]).toMatchObject({
+      id: 'history/revisions',
+      status: 'passed',
+      detail: { message: '0 revisions seen' },
+    });
   });
 
   it('in order pass: reads share them, failed compares and empty deletes do not take one', () => {
@@ -125,10 +129,9 @@ describeSensitivity('what one client is told of revisions', {
       { operations: 5 * size, clients: 1, keys: 2, unknownPer1000: 0, values: 0, revisions: true },
       drawFrom(seed),
     ),
-  judge: (history) =>
-    checkLinearizability(history, { stepsMax: 100_000 }).violations.map(({ check }) => check),
+  judge: (history) => checkLinearizability(history, { stepsMax: 100_000 }).violations.map(({ id }) => id),
   mutants: {
-    revisions: [
+    'history/revisions': [
       // A write gets the revision before its own, which is another's; a read goes back, or names another write.
       answer('put', (output, { revision = 0 }) => (revision > 1 ? { ...output, revision } : null)),
       answer('get', (output, { revision = 0 }) =>

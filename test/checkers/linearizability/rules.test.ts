@@ -143,7 +143,7 @@ describe('the budget', () => {
     expect(verdict).toBe('unknown');
     expect(checks[0]).toMatchObject({
       status: 'unknown',
-      detail: expect.stringContaining('undecided within 20 steps: k0') as string,
+      detail: { message: expect.stringContaining('undecided within 20 steps: k0') as string },
     });
     expect(linearizations).toEqual([{ key: 'k0', operations: [] }]);
   });
@@ -166,6 +166,6 @@ describe('an empty history', () => {
   it('is linearizable', () => {
     const { verdict, checks } = checkLinearizability([], { stepsMax: 1 });
     expect(verdict).toBe('linearizable');
-    expect(checks[0]?.detail).toBe('0 operations on 0 keys');
+    expect(checks[0]?.detail.message).toBe('0 operations on 0 keys');
   });
 });

@@ -58,10 +58,10 @@ describe('a store of texts', () => {
       event(2, 'invoke', 'get', 'nil'),
       event(2, 'ok', 'get', '""'),
     );
-    expect(violations[0]?.sentence).toBe(
+    expect(violations[0]?.message).toBe(
       'get(k) = "" by process 2, from line 3 to line 4, has no place in any order of the operations on k',
     );
-    expect(violations[0]?.lines).toContain(
+    expect(violations[0]?.details.map((line) => line.message)).toContain(
       '  Before append(k, "a") by process 1? No: that had returned at line 2, and this one began at line 3.',
     );
   });
@@ -112,10 +112,9 @@ function showing(change: (parts: readonly string[]) => readonly string[]): Mutan
 describeSensitivity('what clients see of a text', {
   numRuns: runs(3, 150),
   truth: realTexts,
-  judge: (operations) =>
-    checkTextStore(operations, { stepsMax: 100_000 }).violations.map(({ check: name }) => name),
+  judge: (operations) => checkTextStore(operations, { stepsMax: 100_000 }).violations.map(({ id }) => id),
   mutants: {
-    linearizability: [
+    'history/linearizability': [
       showing((parts) => parts.slice(1)),
       showing(([first = '', ...rest]) => [first, first, ...rest]),
       showing((parts) => [...parts.slice(-1), ...parts.slice(0, -1)]),

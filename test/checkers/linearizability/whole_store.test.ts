@@ -140,8 +140,8 @@ describeSensitivity<readonly EtcdOperation[], string>('what one client is told o
     return realStoreHistory({ ...shape, puts: 40, gets: 40, swaps: 0, deletes: 20 }, drawFrom(seed));
   },
   judge: (real) =>
-    (checkWholeStore(without(real), { stepsMax: 100_000 })?.violations ?? []).map(({ check }) => check),
+    (checkWholeStore(without(real), { stepsMax: 100_000 })?.violations ?? []).map(({ id }) => id),
   mutants: {
-    linearizability: [lie('phantom'), lie('lostWrite'), lie('staleRead'), lie('miscounted')],
+    'history/linearizability': [lie('phantom'), lie('lostWrite'), lie('staleRead'), lie('miscounted')],
   },
 });

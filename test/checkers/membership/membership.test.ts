@@ -85,7 +85,7 @@ describe('histories of the membership', () => {
     fc.assert(
       fc.property(seeds, fc.boolean(), (seed, lost) => {
         const { verdict, violations } = checkMembership(realHistory(seed, 40, lost), options);
-        expect(violations.map(({ sentence }) => sentence)).toEqual([]);
+        expect(violations.map(({ message }) => message)).toEqual([]);
         expect(verdict).toBe('linearizable');
       }),
       { numRuns },

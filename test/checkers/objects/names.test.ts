@@ -154,5 +154,5 @@ it.each<readonly [string, readonly Row[], string, string]>([
 ])('%s: %j is %s %s', (name, rows, wanted, sentence) => {
   const { verdict, violations } = (objects[name] as JudgeObject)(historyOf(rows), { stepsMax: 10_000 });
   expect(verdict).toBe(wanted);
-  expect(violations[0]?.sentence ?? '').toContain(sentence);
+  expect(violations[0]?.message ?? '').toContain(sentence);
 });

@@ -6,14 +6,17 @@ import {
   type PriorityOperation,
   type QueueOperation,
   searchPriorityQueue,
-} from '../../../sim/checkers/recipes/queues.ts';
+} from '../../../sim/checkers/objects/queues.ts';
 import { checkExclusion, type Hold } from '../../../sim/services/etcd/checkers/recipes/exclusion.ts';
 import {
   checkMembership,
   type MembershipOperation,
   type MembershipResponse,
 } from '../../../sim/services/etcd/checkers/recipes/membership.ts';
-import { checkAuthWindows, type PermissionChange } from '../../../sim/services/etcd/checkers/recipes/permissions.ts';
+import {
+  checkAuthWindows,
+  type PermissionChange,
+} from '../../../sim/services/etcd/checkers/recipes/permissions.ts';
 import {
   checkBalances,
   type CommittedTransaction,

@@ -18,8 +18,11 @@ import {
   type SureHold,
 } from '../../../sim/services/etcd/checkers/recipes/exclusion.ts';
 import { checkFollowers, type View } from '../../../sim/services/etcd/checkers/recipes/followers.ts';
-import { checkPriorities, type PriorityOperation } from '../../../sim/checkers/recipes/queues.ts';
-import { checkBalances, checkTransactions } from '../../../sim/services/etcd/checkers/recipes/transactions.ts';
+import { checkPriorities, type PriorityOperation } from '../../../sim/checkers/objects/queues.ts';
+import {
+  checkBalances,
+  checkTransactions,
+} from '../../../sim/services/etcd/checkers/recipes/transactions.ts';
 
 const rules = (found: readonly { readonly rule: string }[]): string[] => found.map(({ rule }) => rule);
 

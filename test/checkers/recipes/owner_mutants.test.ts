@@ -18,7 +18,7 @@ import {
   checkQueue,
   type PriorityOperation,
   type QueueOperation,
-} from '../../../sim/checkers/recipes/queues.ts';
+} from '../../../sim/checkers/objects/queues.ts';
 import { runs } from '../../runs.ts';
 import { changed, describeSensitivity, rulesOf, upTo, without } from '../mutants.ts';
 

@@ -5,7 +5,11 @@ import { judgeRecorded, parseRecorded } from '../../../sim/api/history_file.ts';
 import { checkTextStore } from '../../../sim/checkers/linearizability/texts.ts';
 import { checkBarrier, checkGate } from '../../../sim/services/etcd/checkers/recipes/barriers.ts';
 import { checkRegistrations } from '../../../sim/services/etcd/checkers/recipes/discovery.ts';
-import { checkExclusion, checkObservers, checkSoleOwner } from '../../../sim/services/etcd/checkers/recipes/exclusion.ts';
+import {
+  checkExclusion,
+  checkObservers,
+  checkSoleOwner,
+} from '../../../sim/services/etcd/checkers/recipes/exclusion.ts';
 import { checkFollowers } from '../../../sim/services/etcd/checkers/recipes/followers.ts';
 import { runs } from '../../runs.ts';
 import type { Draw } from '../linearizability/histories.ts';

@@ -1,11 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { checkExclusion, type Hold, type Use } from '../../../sim/services/etcd/checkers/recipes/exclusion.ts';
+import {
+  checkExclusion,
+  type Hold,
+  type Use,
+} from '../../../sim/services/etcd/checkers/recipes/exclusion.ts';
 import {
   type Attempt,
   checkAuthWindows,
   type PermissionChange,
 } from '../../../sim/services/etcd/checkers/recipes/permissions.ts';
-import { checkQueue, type QueueOperation } from '../../../sim/checkers/recipes/queues.ts';
+import { checkQueue, type QueueOperation } from '../../../sim/checkers/objects/queues.ts';
 
 const rules = (found: readonly { readonly rule: string }[]): string[] => found.map(({ rule }) => rule);
 

@@ -1,7 +1,6 @@
 import { operationOf, type EtcdOperation, type EtcdRequest, checkStore } from '../plain_history.ts';
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { toEtcdOperation } from '../../../sim/checkers/history/registers.ts';
 import { checkLinearizability } from '../../../sim/checkers/linearizability/keys.ts';
 import * as store from '../../../sim/services/etcd/checkers/store/check.ts';
 import { PackedHistory } from '../../../sim/services/etcd/checkers/store/packed_history.ts';
@@ -11,6 +10,7 @@ import { lies } from '../linearizability/lies.ts';
 import { expectAgreement } from './agreement.ts';
 import { realStoreHistory, recordStoreHistory } from './real_store.ts';
 import { storeLies } from './store_lies.ts';
+import { toEtcdOperation } from '../../../sim/services/etcd/checkers/history/register_conversion.ts';
 
 const histories = runs(200, 20_000);
 
@@ -48,7 +48,7 @@ describe('histories with a real order behind them', () => {
     for (let seed = 1; seed <= runs(2, 10); seed++) {
       const operations = realStoreHistory(shape, drawFrom(seed));
       const report = checkStore({ operations, watches: [] }, { stepsMax: 200_000 });
-      expect(report.verdict, `seed ${seed}: ${report.violation?.sentence}`).toBe('linearizable');
+      expect(report.verdict, `seed ${seed}: ${report.violation?.message}`).toBe('linearizable');
     }
   });
 
@@ -66,7 +66,7 @@ describe('histories with a real order behind them', () => {
         planted++;
         const { verdict, violation } = checkStore({ operations, watches: [] }, { stepsMax: 200_000 });
         expect(verdict).toBe('violation');
-        expect(violation?.sentence).not.toBe('');
+        expect(violation?.message).not.toBe('');
         expect(violation?.contradiction.length).toBeGreaterThan(0);
       },
     );
@@ -94,7 +94,7 @@ describe('revisions that nobody says they made', () => {
       };
       const operations = realStoreHistory(size, drawFrom(seed));
       const report = checkStore({ operations, watches: [] }, { stepsMax: 2000 });
-      expect(report.verdict, `seed ${seed}: ${report.violation?.sentence}`).toBe('linearizable');
+      expect(report.verdict, `seed ${seed}: ${report.violation?.message}`).toBe('linearizable');
     }
   });
 

@@ -147,8 +147,8 @@ describe('puts that keep something', () => {
 
   it('need a key that is there', () => {
     const { violation } = check(sequence([[keep, { kind: 'put', revision: 2 }]]));
-    expect(violation?.sentence).toContain('put(x, its value kept)');
-    expect(violation?.sentence).toContain('x is absent, so that there is nothing to keep');
+    expect(violation?.message).toContain('put(x, its value kept)');
+    expect(violation?.message).toContain('x is absent, so that there is nothing to keep');
   });
 
   it('tell by what they kept which of two puts without an answer was done', () => {

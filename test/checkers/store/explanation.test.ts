@@ -50,7 +50,7 @@ describe('explanations by revisions', () => {
       .put(20, 30, 'x', 'b', 3)
       .get(40, 50, 'x', 'a', 2, 2)
       .check();
-    expect(violation?.sentence).toBe(
+    expect(violation?.message).toBe(
       'get(x) = "a" by c3 was answered at revision 2 although it began at 40 ms, after put(x, "b") by c2 had returned revision 3 at 30 ms',
     );
     expect(violation?.contradiction).toEqual([2, 3]);
@@ -64,24 +64,24 @@ describe('explanations by revisions', () => {
       .put(20, 30, 'x', 'b', 3)
       .get(40, 50, 'x', 'a', 2, 3)
       .check();
-    expect(violation?.sentence).toBe('get(x) = "a" by c3: but at revision 3 x is "b", written at revision 3');
+    expect(violation?.message).toBe('get(x) = "a" by c3: but at revision 3 x is "b", written at revision 3');
     expect(violation?.contradiction).toEqual([2, 1, 3]);
     expect(violation?.revision).toBe(3);
   });
 
   it('of a revision given twice name both', () => {
     const { violation } = history().put(0, 10, 'x', 'a', 2).put(20, 30, 'y', 'b', 2).check();
-    expect(violation?.sentence).toBe('put(x, "a") by c1 and put(y, "b") by c2 both got revision 2');
+    expect(violation?.message).toBe('put(x, "a") by c1 and put(y, "b") by c2 both got revision 2');
   });
 
   it('of a revision that nobody made say so', () => {
     const { violation } = history().put(0, 10, 'x', 'a', 3).check();
-    expect(violation?.sentence).toMatch(
+    expect(violation?.message).toMatch(
       /^put\(x, "a"\) by c1 saw revision 3, but no more than 1 operation can have changed the store/,
     );
     const late = history().put(0, 10, 'x', 'a', 3).put(20, 30, 'y', 'b', null).check();
     expect(late.verdict).toBe('violation');
-    expect(late.violation?.sentence).toMatch(
+    expect(late.violation?.message).toMatch(
       /^Nobody can have made revision 2, which put\(x, "a"\) by c1 had behind it/,
     );
   });
@@ -102,7 +102,7 @@ describe('explanations by revisions', () => {
       .put(0, 10, 'x', 'a', 2)
       .add(20, 30, read, { kind: 'error', error: 'compacted' })
       .check();
-    expect(violation?.sentence).toBe(
+    expect(violation?.message).toBe(
       'get(x, at revision 2) = error compacted by c2: but revision 2 was not compacted yet',
     );
   });
@@ -119,6 +119,8 @@ describe('explanations by revisions', () => {
     expect(violation?.contradiction.length).toBe(2);
     expect(violation?.smallest).toBe(true);
     expect(violation?.edges).toEqual([{ before: violation?.contradiction[0], after: 41 }]);
-    expect(violation?.lines[0]).toBe('The smallest contradiction has 2 operations:');
+    expect(violation?.details.map((line) => line.message)[0]).toBe(
+      'The smallest contradiction has 2 operations:',
+    );
   });
 });

@@ -32,7 +32,7 @@ function judged(written: string): { text: string; anomalies: string[]; broken: s
   const recorded = parseRecorded(events.join('\n'));
   if (!('jepsen' in recorded)) throw new Error('expected transactions');
   const { anomalies, broken } = judgeTransactions(transactionsOf(recorded.jepsen), lineOfLog);
-  const text = anomalies.map(({ name, sentence }) => `${name}: ${sentence}`).join('\n');
+  const text = anomalies.map(({ name, message }) => `${name}: ${message}`).join('\n');
   return { text, anomalies: anomalies.map(({ name }) => name), broken: broken.join(', ') };
 }
 
@@ -200,7 +200,9 @@ describe('detcd check', () => {
 
   it('draws the cycle', () => {
     const [violation] = judgeRecorded(parseRecorded(forgotten()), { stepsMax: 1 }).violations;
-    expect(violation?.lines.at(-1)).toContain('keeps: strong session serializable and strong read committed');
+    expect(violation?.details.map((line) => line.message).at(-1)).toContain(
+      'keeps: strong session serializable and strong read committed',
+    );
     expect(violation?.picture?.edges.map(({ kind }) => kind)).toEqual(['realtime', 'rw']);
     expect(violation?.picture === undefined ? '' : pictureSvg(violation.picture)).toContain(
       'read key 180 as [15]',
@@ -211,7 +213,7 @@ describe('detcd check', () => {
     const steps = Array.from({ length: 40 }, (_, at) => `[:append x ${at}]`).join(' ');
     const text = `{:type :ok, :value [${steps}]}\n{:type :ok, :value [[:r x [0 1]]]}`;
     const [violation] = judgeRecorded(parseRecorded(text), { stepsMax: 1 }).violations;
-    expect(violation?.lines[1]).toContain('append 11 to x, and 28 more steps');
+    expect(violation?.details.map((line) => line.message)[1]).toContain('append 11 to x, and 28 more steps');
   });
 
   it('says what a file is wrong in', () => {
@@ -314,7 +316,7 @@ describe('what is assumed of keys', () => {
   ];
   const told = (events: readonly string[], options: Partial<JudgeOptions>): string[] =>
     judgeRecorded(parseRecorded(events.join('\n')), { stepsMax: 1000, ...options }).violations.map(
-      ({ sentence }) => sentence,
+      ({ message }) => message,
     );
 
   it('tells a read that is a thousand writes old in two steps', () => {

@@ -154,7 +154,9 @@ describe.runIf(hasEtcd)('watches of the v2 API of a real etcd', () => {
       try {
         const lines = await record(etcd, 7);
         const { violations, verdict } = verdictOf(lines);
-        expect(violations.map((each) => [each.sentence, ...each.lines].join('\n'))).toEqual([]);
+        expect(
+          violations.map((each) => [each.message, ...each.details.map((line) => line.message)].join('\n')),
+        ).toEqual([]);
         expect(verdict).toBe('linearizable');
         const root = lines.find(({ type, key }) => type === 'watch' && key === '/') as Line;
         const events = root['events'] as Line[];
@@ -162,7 +164,7 @@ describe.runIf(hasEtcd)('watches of the v2 API of a real etcd', () => {
         const at = events.findIndex(({ action }, index) => index > 20 && action === 'set');
         const lied = { ...root, events: events.toSpliced(at, 1) };
         const found = verdictOf(lines.map((line) => (line === root ? lied : line)));
-        expect(found.violations.map(({ check }) => check)).toContain('v2 watch: reliable');
+        expect(found.violations.map(({ id }) => id)).toContain('v2-watch/reliable');
       } finally {
         await etcd.end();
       }
@@ -191,8 +193,8 @@ describe.runIf(hasEtcd)('watches of the v2 API of a real etcd', () => {
         const head = { type: 'recipe', recipe: 'v2' };
         const checks = (lines: readonly Line[]): string[] =>
           verdictOf([head, ...lines])
-            .violations.map(({ check }) => check)
-            .filter((check) => check === 'v2 watch: history window');
+            .violations.map(({ id }) => id)
+            .filter((check) => check === 'v2-watch/history-window');
         expect(checks(recorder.lines)).toEqual([]);
         const [refused, heard] = recorder.lines as [Line, Line];
         expect(checks([{ ...refused, waitIndex: index - 999 }, heard])).toHaveLength(1);

@@ -1,7 +1,12 @@
 import type { ByteString } from '../../../core/base/bytes.ts';
 import { type NodeView, V2Error, type V2Event } from '../../../core/store/v2/event.ts';
 import { V2Store } from '../../../core/store/v2/store.ts';
-import type { V2NodeView, V2Operation, V2Request, V2Response } from '../../../sim/services/etcd/checkers/v2/operation.ts';
+import type {
+  V2NodeView,
+  V2Operation,
+  V2Request,
+  V2Response,
+} from '../../../sim/services/etcd/checkers/v2/operation.ts';
 import { type Draw, drawFrom } from '../linearizability/histories.ts';
 
 const kinds = [

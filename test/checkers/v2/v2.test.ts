@@ -1,6 +1,10 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { V2NodeView, V2Operation, V2Response } from '../../../sim/services/etcd/checkers/v2/operation.ts';
+import type {
+  V2NodeView,
+  V2Operation,
+  V2Response,
+} from '../../../sim/services/etcd/checkers/v2/operation.ts';
 import { checkV2 } from '../../../sim/services/etcd/checkers/v2/store.ts';
 import { runs } from '../../runs.ts';
 import { realV2History } from './real_v2.ts';
@@ -96,7 +100,11 @@ describe('histories of the v2 store', () => {
           // One in some hundred has so many unanswered calls that it needs more steps.
           { stepsMax: 5_000_000 },
         );
-        expect(violations.map(({ sentence, lines }) => [sentence, ...lines].join('\n'))).toEqual([]);
+        expect(
+          violations.map(({ message, details }) =>
+            [message, ...details.map((line) => line.message)].join('\n'),
+          ),
+        ).toEqual([]);
         expect(verdict).toBe('linearizable');
       }),
       { numRuns },

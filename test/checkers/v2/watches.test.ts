@@ -23,7 +23,9 @@ describe('watches of the v2 API', () => {
         for (const watch of real.watches) events += watch.events.length;
         const { violations, store } = checkV2History(real, { stepsMax, settled: real.settled });
         expect(
-          [...violations, ...store.violations].map(({ sentence, lines }) => [sentence, ...lines].join('\n')),
+          [...violations, ...store.violations].map(({ message, details }) =>
+            [message, ...details.map((line) => line.message)].join('\n'),
+          ),
         ).toEqual([]);
       }),
       { numRuns },

@@ -1,9 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { type ByteString, fromText } from '../../../core/base/bytes.ts';
 import { verdictOf } from '../../../cli/ctl/check.ts';
-import { parseDuration } from '../../../cli/ctl/flags.ts';
-import { parseCompare } from '../../../cli/ctl/kv.ts';
-import { allHex, goDuration, goQuote, humanBytes, tableOf } from '../../../cli/ctl/output.ts';
+import { parseDuration } from '../../../cli/ctl/go_values.ts';
+import { parseCompare } from '../../../cli/ctl/txn.ts';
+import { tableOf } from '../../../cli/ctl/output.ts';
+import { allHex, goDuration, goQuote, humanBytes } from '../../../cli/ctl/go_format.ts';
 import { splitLine } from '../../../cli/ctl/words.ts';
 import { runHere } from './programs.ts';
 

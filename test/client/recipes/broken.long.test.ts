@@ -25,11 +25,7 @@ import {
 } from '../../../scenarios/etcd/recipe_barrier.ts';
 import { configWorkload, recipeConfig } from '../../../scenarios/etcd/recipe_config.ts';
 import { discoveryWorkload, recipeDiscovery } from '../../../scenarios/etcd/recipe_discovery.ts';
-import {
-  electionParts,
-  electionWorkload,
-  recipeElection,
-} from '../../../scenarios/etcd/recipe_election.ts';
+import { electionParts, electionWorkload, recipeElection } from '../../../scenarios/etcd/recipe_election.ts';
 import { recipeLock } from '../../../scenarios/etcd/recipe_lock.ts';
 import { mirrorWorkload, recipeMirror } from '../../../scenarios/etcd/recipe_mirror.ts';
 import { namespaceWorkload, recipeNamespace } from '../../../scenarios/etcd/recipe_namespace.ts';
@@ -40,8 +36,9 @@ import { bankWorkload, recipeStm } from '../../../scenarios/etcd/recipe_stm.ts';
 import { withoutGaps } from '../../../scenarios/workloads/recipes.ts';
 import { lockParts, lockWorkload } from '../../../scenarios/workloads/recipes_lock.ts';
 import { fifoQueue, queueWorkload } from '../../../scenarios/workloads/recipes_queue.ts';
-import { runScenario } from '../../../sim/services/etcd/run.ts';
-import type { Scenario, Workload } from '../../../sim/services/etcd/scenario.ts';
+import { runScenario } from '../../../sim/run/run.ts';
+import type { EtcdScenario } from '../../../sim/services/etcd/service.ts';
+import type { Workload } from '../../../sim/services/etcd/scenario.ts';
 import { isThorough } from '../../runs.ts';
 
 /** Runs are shorter than the scenarios', for tests are to be quick. */
@@ -49,14 +46,14 @@ const shortMs = isThorough ? 20_000 : 8000;
 const seedsMax = 8;
 
 /** Whether the broken recipe breaks this promise of its scenario within a few seeds. */
-function caught(scenario: Scenario, workload: Workload, check: string, durationMs = shortMs): boolean {
+function caught(scenario: EtcdScenario, workload: Workload, check: string, durationMs = shortMs): boolean {
   for (let seed = 1; seed <= seedsMax; seed++) {
     const { verdict } = runScenario({
       scenario: { ...scenario, workload },
       seed: String(seed),
       durationMs,
     }).info;
-    if (verdict.violations.some((violation) => violation.check === check)) return true;
+    if (verdict.violations.some((violation) => violation.id === check)) return true;
   }
   return false;
 }
@@ -69,7 +66,7 @@ function* withoutWaiting(session: Session, name: string, value: string): Task<At
 describe('a broken recipe is found by its scenario', () => {
   it('a lock that does not wait for the predecessor', () => {
     const lock = (session: Session) => withoutWaiting(session, 'lock', '');
-    expect(caught(recipeLock, lockWorkload({ ...lockParts, lock }), 'one holder at a time')).toBe(true);
+    expect(caught(recipeLock, lockWorkload({ ...lockParts, lock }), 'lock/single-holder')).toBe(true);
   });
 
   it('a register behind a lock that does not look at the token', () => {
@@ -80,7 +77,7 @@ describe('a broken recipe is found by its scenario', () => {
         : failure(put);
     };
     const workload = lockWorkload({ ...lockParts, write });
-    expect(caught(recipeLock, workload, 'the fence refuses stale holders')).toBe(true);
+    expect(caught(recipeLock, workload, 'lock/fencing')).toBe(true);
   });
 
   it.each([
@@ -89,7 +86,7 @@ describe('a broken recipe is found by its scenario', () => {
   ])('a waiter that watches %s', (_what, ahead) => {
     const scenario = withoutGaps({
       ...recipeLock,
-      judge: () => [],
+      check: () => [],
       *workload({ etcd }) {
         const key = bytes('gate');
         let got = yield* etcd.get(key);
@@ -97,13 +94,13 @@ describe('a broken recipe is found by its scenario', () => {
         yield* etcd.watch(ahead ? { key, start_revision: got.response.header.revision + ahead } : { key });
       },
     });
-    expect(caught(scenario, scenario.workload, 'waiters miss nothing')).toBe(true);
+    expect(caught(scenario, scenario.workload as Workload, 'recipe/no-watch-gap')).toBe(true);
   });
 
   it('an election that everybody wins', () => {
     const campaign = (session: Session, value: string) => withoutWaiting(session, 'election', value);
     const workload = electionWorkload({ ...electionParts, campaign });
-    expect(caught(recipeElection, workload, 'one leader at a time')).toBe(true);
+    expect(caught(recipeElection, workload, 'election/single-leader')).toBe(true);
   });
 
   it('an observer that asks members for what they happen to know', () => {
@@ -120,13 +117,13 @@ describe('a broken recipe is found by its scenario', () => {
       },
     });
     const workload = electionWorkload({ ...electionParts, observer });
-    expect(caught(recipeElection, workload, 'observers see leaders in order', 20_000)).toBe(true);
+    expect(caught(recipeElection, workload, 'election/observer-order', 20_000)).toBe(true);
   });
 
   it('a double barrier that counts sessions instead of participants', () => {
     const barrier: typeof barrierParts.barrier = (session, round) =>
       new DoubleBarrier(session, bytes(round), participants, bytes(String(session.lease)));
-    expect(caught(recipeBarrier, barrierWorkload({ barrier }), 'all begin together')).toBe(true);
+    expect(caught(recipeBarrier, barrierWorkload({ barrier }), 'barrier/enter-together')).toBe(true);
   });
 
   it('a double barrier that nobody waits at in the end', () => {
@@ -137,22 +134,22 @@ describe('a broken recipe is found by its scenario', () => {
         return done(null);
       },
     });
-    expect(caught(recipeBarrier, barrierWorkload({ barrier: leaving }), 'all end together')).toBe(true);
+    expect(caught(recipeBarrier, barrierWorkload({ barrier: leaving }), 'barrier/leave-together')).toBe(true);
   });
 
   it('a queue that takes without a txn', () => {
     const workload = queueWorkload((etcd) => new CarelessQueue(etcd));
-    expect(caught(recipeQueue, workload, 'a queue')).toBe(true);
+    expect(caught(recipeQueue, workload, 'queue/fifo')).toBe(true);
   });
 
   it('a priority queue that goes by age alone', () => {
-    expect(caught(recipePriorityQueue, queueWorkload(fifoQueue), 'the most urgent first')).toBe(true);
+    expect(caught(recipePriorityQueue, queueWorkload(fifoQueue), 'queue/priority-order')).toBe(true);
   });
 
   it('transactions that do not look whether what they read has changed', () => {
     const workload = bankWorkload(['read-committed']);
-    expect(caught(recipeStm, workload, 'transactions are serializable')).toBe(true);
-    expect(caught(recipeStm, workload, 'no money is made or lost')).toBe(true);
+    expect(caught(recipeStm, workload, 'stm/serializability')).toBe(true);
+    expect(caught(recipeStm, workload, 'stm/balance-conservation')).toBe(true);
   });
 
   it('a namespace in which a range without end has none', () => {
@@ -169,11 +166,11 @@ describe('a broken recipe is found by its scenario', () => {
         },
       };
     };
-    const check = 'tenants see their own keys only';
+    const check = 'namespace/isolation';
     expect(caught(recipeNamespace, namespaceWorkload(leaky), check)).toBe(true);
   });
 
-  const gone = 'who crashes leaves the list in time';
+  const gone = 'discovery/timely-removal';
 
   it('a registration without a lease', () => {
     const register = function* (session: Session, instance: string): Task<Attempt<{ revision: number }>> {
@@ -197,19 +194,17 @@ describe('a broken recipe is found by its scenario', () => {
 
   it('a follower that watches from now on after it has read', () => {
     const workload = configWorkload({ follow: (etcd) => new ForgetfulFollower(etcd) });
-    expect(caught(recipeConfig, workload, 'every watcher gets the last configuration')).toBe(true);
+    expect(caught(recipeConfig, workload, 'config/convergence')).toBe(true);
   });
 
   it('metadata whose mapping and data are followed one by one', () => {
     const serve = (etcd: EtcdClient) => new TornMetadata(etcd);
-    expect(caught(recipeSelfMetadata, metadataWorkload({ serve }), 'a machine is told about itself')).toBe(
-      true,
-    );
+    expect(caught(recipeSelfMetadata, metadataWorkload({ serve }), 'metadata/correct-owner')).toBe(true);
   });
 
   it('a mirror that does not compare its position', () => {
     const mirror = (ends: MirrorEnds) => new CarelessMirror(ends);
-    const check = 'a copy is the source of one revision';
+    const check = 'mirror/consistent-copy';
     expect(caught(recipeMirror, mirrorWorkload({ mirror }), check)).toBe(true);
   });
 });

@@ -4,16 +4,17 @@ import { done, failure } from '../../../core/client/recipes/attempt.ts';
 import { recipeConfig } from '../../../scenarios/etcd/recipe_config.ts';
 import { recipeLock } from '../../../scenarios/etcd/recipe_lock.ts';
 import { lockParts, lockWorkload } from '../../../scenarios/workloads/recipes_lock.ts';
-import { runScenario } from '../../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../../sim/services/etcd/scenario.ts';
+import { runScenario } from '../../../sim/run/run.ts';
+import { etcd, type EtcdScenario } from '../../../sim/services/etcd/service.ts';
 import type { Observed } from '../../../sim/run/scenario.ts';
+import { verbatim } from '../../../sim/base/message.ts';
 
 /** Nothing goes wrong, and each client says three times that it is there. */
-function quiet(over: Partial<Scenario>): Scenario {
+function quiet(over: Partial<EtcdScenario>): EtcdScenario {
   return {
     name: 'quiet',
-    sentence: 'Nothing happens.',
-    members: 1,
+    description: 'Nothing happens.',
+    machines: { etcd: etcd({ members: 1 }) },
     clients: 2,
     durationMs: 3000,
     *workload(client) {
@@ -33,19 +34,19 @@ function quiet(over: Partial<Scenario>): Scenario {
 describe('checks of a scenario’s own', () => {
   it('see all notes in their order, and are part of the verdict', () => {
     let seen: Observed | null = null;
-    const judge: NonNullable<Scenario['judge']> = (observed) => {
+    const check: NonNullable<EtcdScenario['check']> = (observed) => {
       seen = observed;
-      const violations = [{ sentence: 'somebody was there', atNs: 5 }];
+      const violations = [{ ...verbatim('somebody was there'), atNs: 5 }];
       return [
-        { name: 'nobody', guarantee: 'nobody is there', detail: '', violations },
-        { name: 'all', guarantee: 'all are there', detail: '2 clients', violations: [] },
+        { id: 'nobody', guarantee: 'nobody is there', violations },
+        { id: 'all', guarantee: 'all are there', detail: verbatim('2 clients'), violations: [] },
       ];
     };
-    const { verdict } = runScenario({ scenario: quiet({ judge }), seed: '1' }).info;
+    const { verdict } = runScenario({ scenario: quiet({ check }), seed: '1' }).info;
     expect(verdict.passed).toBe(false);
-    const own = verdict.checks.filter(({ name }) => name === 'nobody' || name === 'all');
+    const own = verdict.checks.filter(({ id }) => id === 'nobody' || id === 'all');
     expect(own.map(({ status }) => status)).toEqual(['violated', 'passed']);
-    expect(verdict.violations).toMatchObject([{ check: 'nobody', sentence: 'somebody was there', atNs: 5 }]);
+    expect(verdict.violations).toMatchObject([{ id: 'nobody', message: 'somebody was there', atNs: 5 }]);
     const { notes, clients, woundDown } = seen as unknown as Observed;
     expect([clients, woundDown]).toEqual([2, false]);
     expect(notes.map(({ client, data }) => [client, data])).toEqual([
@@ -59,9 +60,9 @@ describe('checks of a scenario’s own', () => {
   });
 
   it('may ask for goals by what was noted', () => {
-    const sometimes: Scenario['sometimes'] = [
-      { goal: 'six notes', when: (_, { notes }) => notes.length === 6 },
-      { goal: 'seven notes', when: (_, { notes }) => notes.length === 7 },
+    const sometimes: EtcdScenario['sometimes'] = [
+      { goal: 'six notes', when: ({ notes }) => notes.length === 6 },
+      { goal: 'seven notes', when: ({ notes }) => notes.length === 7 },
     ];
     const { info } = runScenario({ scenario: quiet({ sometimes }), seed: '1' });
     expect(info.sometimes.map(({ reached }) => reached)).toEqual([true, false]);
@@ -77,7 +78,7 @@ describe('checks of a scenario’s own', () => {
           yield* client.sleep(2000);
           client.note('end', null);
         },
-        judge: (observed) => {
+        check: (observed) => {
           seen = observed;
           return [];
         },

@@ -13,14 +13,29 @@ it.each(['run', 'swarm --jobs 6'])('detcd %s tells the line of a callback that n
 
 it('is explored, and judged by each client’s own order where it asks for that', () => {
   const { folder, file } = exampleStore("name: 'my-store',", "consistency: 'sequential',");
-  expect(detcdIn(folder, 'run', file).out).toMatch(/VIOLATED {2}sequential consistency[^]*which follows/);
+  expect(detcdIn(folder, 'run', file).out).toMatch(
+    /VIOLATED {2}history\/sequential-consistency[^]*which follows/,
+  );
   expect(detcdIn(folder, 'explore', '--guided', file, '--runs', '6').out).toContain('VIOLATED');
 });
 
+it('reports an invariant that throws as a violation, with its line', () => {
+  const { folder, file } = exampleStore(
+    "name: 'my-store',",
+    "always: { quiet() { throw new Error('boom'); } },",
+  );
+  expect(JSON.parse(detcdIn(folder, 'run', file, '--json').out).verdict.violations).toContainEqual(
+    expect.objectContaining({
+      id: 'always/quiet',
+      message: 'boom',
+      location: { file: 'my-store.ts', line: expect.any(Number) },
+    }),
+  );
+});
+
 it.each([
-  ["name: 'my-store',", "invariant() { throw new Error('boom'); },", /my-store\.ts:\d+:\d+: Error: boom\n$/],
   ['answer) => {', "throw new Error('boom');", /my-store\.ts:\d+:\d+: Error: boom\n$/],
-  ['    };\n  },\n\n', 'async', /expected `workload` to be a function\*/],
+  ["name: 'my-store',", 'async check() {},', /my-store\.ts:\d+: expected `check` to be a plain function/],
 ])('a mistake behind %j is told in a line', (behind, added, sentence) => {
   const { folder, file } = exampleStore(behind, added);
   expect(detcdIn(folder, 'run', file).err).toMatch(sentence);

@@ -1,22 +1,33 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { type Machine, type Program, refused, system } from '../../../sim/runtimes/callback/api.ts';
-import type { SystemScenario } from '../../../sim/runtimes/callback/port.ts';
-import { ownSystem } from '../../../sim/runtimes/callback/run.ts';
+import { completeScenario } from '../../../sim/api/complete_scenario.ts';
+import {
+  callback,
+  type CallbackService,
+  type Machine,
+  type Program,
+  refused,
+  type Scenario,
+  verbatim,
+} from '../../../sim/api/pure/index.ts';
+import { runScenario } from '../../../sim/run/run.ts';
 import type { RunFile } from '../../../sim/trace/codec.ts';
 import { Kind } from '../../../sim/trace/kinds.ts';
 import { detcdIn } from '../../cli/run_here.ts';
 import { exampleStore } from './example.ts';
 
-const run = (scenario: SystemScenario, seed = '1'): RunFile => ownSystem.run({ scenario, seed });
+type SystemScenario = Scenario<{ store: CallbackService }>;
+
+const run = (scenario: SystemScenario, seed = '1'): RunFile =>
+  runScenario({ scenario: completeScenario(scenario, import.meta.filename), seed });
 
 /** Members that answer every request with what `program` says. */
-function tiny(program: (machine: Machine) => Program, more: Partial<SystemScenario> = {}): SystemScenario {
-  return system({
+function tiny(program: (machine: Machine) => Program, more: SystemScenario = {}): SystemScenario {
+  return {
     name: 'tiny',
     durationMs: 1000,
     clients: 1,
-    program,
+    machines: { store: callback(program, { namePrefix: 'n' }) },
     *workload(client) {
       for (;;) {
         yield* client.ask(1, { get: 'x' });
@@ -25,18 +36,18 @@ function tiny(program: (machine: Machine) => Program, more: Partial<SystemScenar
     },
     *nemesis() {},
     ...more,
-  });
+  };
 }
 
 const answers = { onRequest: (_: unknown, answer: (response: unknown) => void) => answer('here') };
-const sentences = ({ info }: RunFile): string[] => info.verdict.violations.map(({ sentence }) => sentence);
+const messages = ({ info }: RunFile): string[] => info.verdict.violations.map(({ message }) => message);
 
 describe('the example of docs/SYSTEMS.md', () => {
   it('fails under its scripted faults, and its trace replays', () => {
     const { folder, file } = exampleStore();
     const ran = detcdIn(folder, 'run', file, '--out', join(folder, 'out'));
     expect(ran.err).toBe('');
-    expect(ran.out).toContain('VIOLATED  linearizability');
+    expect(ran.out).toContain('VIOLATED  history/linearizability');
     const replayed = detcdIn(folder, 'replay', join(folder, 'out', 'trace.detcd'), '--scenario', file);
     expect(replayed.out).toContain('SAME');
   });
@@ -53,11 +64,11 @@ describe('a program of one’s own', () => {
     };
     const { info } = run(
       tiny(program, {
-        *nemesis(story) {
-          yield* story.sleep(300);
-          story.crash(1, 'drop');
-          yield* story.sleep(100);
-          story.restart(1);
+        *nemesis(nemesis) {
+          yield* nemesis.sleep(300);
+          nemesis.crash(1, 'drop');
+          yield* nemesis.sleep(100);
+          nemesis.restart(1);
         },
       }),
     );
@@ -81,18 +92,17 @@ describe('a program of one’s own', () => {
     for (const [name, act] of wrong) {
       const file = run(tiny(() => ({ onRequest: act })));
       const [violation] = file.info.verdict.violations;
-      expect(violation?.sentence).toContain(`the program of n1 threw: ${name}`);
+      expect(violation).toMatchObject({ id: 'process/no-failure', fields: { machine: 'n1', name } });
       // A Promise has no place of its own.
-      expect(violation?.sentence).toMatch(
-        name === 'ProgramError' ? /onRequest returned a Promise/ : /\(own_system\.test\.ts:\d+\)$/,
-      );
+      if (name === 'ProgramError') expect(violation?.message).toContain('onRequest returned a Promise');
+      else expect(violation?.location?.file).toBe('own_system.test.ts');
     }
   });
 
   it('can’t send to nobody, to itself, or what is no data; nor keep time from passing', () => {
     const said = (act: (machine: Machine) => void): string => {
       const program = (machine: Machine): Program => ({ onRequest: () => act(machine) });
-      return run(tiny(program)).info.verdict.violations[0]?.sentence ?? '';
+      return run(tiny(program)).info.verdict.violations[0]?.message ?? '';
     };
     expect(said(({ send }) => send(9, 'hello'))).toContain('n1 sends to 9; the others are 2, 3');
     const again = (machine: Machine): void => machine.after(0, () => again(machine));
@@ -131,17 +141,30 @@ describe('clients of one’s own system', () => {
             yield* client.sleep(50);
           }
         },
-        *nemesis(story) {
-          yield* story.sleep(300);
-          const client = story.endpointOfClient(1);
-          story.crash(client);
-          yield* story.sleep(200);
-          story.restart(client);
+        *nemesis(nemesis) {
+          yield* nemesis.sleep(300);
+          const client = nemesis.endpointOfClient(1);
+          nemesis.crash(client);
+          yield* nemesis.sleep(200);
+          nemesis.restart(client);
         },
       }),
     );
     expect(starts).toEqual([1, 1]);
     expect(info.lanes.at(-1)).toMatchObject({ kind: 'client', name: 'c1' });
+  });
+
+  it('fail the run when they throw, so that an assertion in a workload can be shrunk', () => {
+    const asserting = tiny(() => answers, {
+      *workload(client) {
+        if ((yield* client.ask(1, 'x')).status !== 'unknown') throw new Error('unexpected response');
+      },
+    });
+    expect(run(asserting).info.verdict.violations[0]).toMatchObject({
+      id: 'process/no-failure',
+      fields: { machine: 'c1', text: 'unexpected response' },
+      location: { file: 'own_system.test.ts' },
+    });
   });
 
   it('that forget a yield* are told so, with the line', () => {
@@ -151,8 +174,8 @@ describe('clients of one’s own system', () => {
         yield* client.sleep(50);
       },
     });
-    expect(sentences(run(forgetful))[0]).toMatch(
-      /client\.ask\(\.{3}\) does nothing without yield\*.*own_system\.test\.ts:\d+/,
+    expect(() => run(forgetful)).toThrow(
+      /own_system\.test\.ts:\d+:\d+: ask\(\.{3}\) does nothing without yield\*/,
     );
   });
 
@@ -162,7 +185,7 @@ describe('clients of one’s own system', () => {
     expect(refusing.info.summary.operations.fail).toBeGreaterThan(0);
     const silent = run(tiny(() => ({ onRequest: () => undefined })));
     expect(silent.info.summary.operations.ok).toBe(0);
-    expect(sentences(silent)).toEqual(['c1 got no answer within 20 s after all faults had ended']);
+    expect(messages(silent)).toEqual(['c1 got no answer within 20 s after all faults had ended']);
   });
 });
 
@@ -175,28 +198,30 @@ describe('what a system says of all its machines', () => {
     };
     const file = run(
       tiny(leads, {
-        invariant: (machines) =>
-          machines.filter(({ shown }) => shown.role === 'leader').length > 1 ? says : null,
-        atEnd: (machines) => `${machines.length} machines disagree`,
+        always: {
+          'one-leader': ({ services }) =>
+            services.store.filter(({ status }) => status.role === 'leader').length <= 1 || says,
+        },
+        check: ({ services }) => `${services.store.length} machines disagree`,
       }),
     );
-    expect(sentences(file)).toEqual([says, '3 machines disagree']);
+    expect(messages(file)).toEqual(['3 machines disagree', says]);
     expect(file.trace.kinds).toContain(Kind.violation);
   });
 });
 
 it('a loss that nobody promised away passes, and is told', () => {
-  const check = { name: 'writes', guarantee: 'They stay.', detail: '', violations: [] };
+  const check = { id: 'store/writes', guarantee: 'They stay.', violations: [] };
   const { verdict } = run(
-    tiny(() => answers, { judge: () => [{ ...check, notPromised: '1 of 2 is gone' }] }),
+    tiny(() => answers, { check: () => [{ ...check, notPromised: verbatim('1 of 2 is gone') }] }),
   ).info;
   expect(verdict.passed).toBe(true);
-  expect(verdict.checks[0]).toMatchObject({ status: 'not promised', detail: '1 of 2 is gone' });
+  expect(verdict.checks[0]).toMatchObject({ status: 'not promised', detail: verbatim('1 of 2 is gone') });
 });
 
 it('the same seed is the same run, another one another', () => {
   const store = tiny(() => answers, {
-    nemesis: system({ name: 'a', program: () => answers, *workload() {} }).nemesis,
+    nemesis: {},
   });
   const digests = ['1', '1', '2'].map((seed) => run(store, seed).info.digest);
   expect(digests[1]).toBe(digests[0]);

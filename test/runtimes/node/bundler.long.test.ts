@@ -5,8 +5,8 @@ import { bundle } from '../../../sim/runtimes/node/bundler.ts';
 import { project, simulated } from './project.ts';
 
 function logsOf(files: Readonly<Record<string, string>>): string[] {
-  const { said, red } = simulated(files, { machines: { a: { program: 'a.ts' } } });
-  expect(red).toEqual([]);
+  const { said, violations } = simulated(files, (node) => ({ machines: { a: node('a.ts') } }));
+  expect(violations).toEqual([]);
   return said;
 }
 
@@ -54,6 +54,23 @@ it.for([
       @log export class B { url = import.meta.url; }`,
   };
   expect(logsOf(files)).toEqual([`B ${context}`]);
+});
+
+it('emits decorator metadata, and keeps the source lines', () => {
+  const files = {
+    'tsconfig.json':
+      '{ "compilerOptions": { "experimentalDecorators": true, "emitDecoratorMetadata": true } }',
+    'a.ts': `import { Store, Options } from './b.ts';
+      const injectable = () => {};
+      @injectable export class Api { constructor(store: Store, options: Options) {} }
+      console.log(/a\\.ts:\\d+/.exec(new Error().stack)[0]);`,
+    'b.ts': `export class Store {}
+      export interface Options {}
+      Reflect.metadata = (key, types) => () => {
+        if (key === 'design:paramtypes') console.log(types.map((type) => type.name).join());
+      };`,
+  };
+  expect(logsOf(files)).toEqual(['Store,Object', 'a.ts:4']);
 });
 
 it('keeps the project directory out of stack traces', () => {

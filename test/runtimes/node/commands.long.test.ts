@@ -5,7 +5,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { WebSocket } from 'undici';
 import { expect, it, onTestFinished } from 'vitest';
-import { runSimTest } from '../../../cli/sim_test.ts';
+import { runSimTest } from '../../../sim/api/sim_test.ts';
+import { node } from '../../../sim/runtimes/node/node.ts';
 import { binaryOf, engines } from '../../../tools/engines.mjs';
 import { detcdIn } from '../../cli/run_here.ts';
 import { root } from '../../tidy/sources.ts';
@@ -19,7 +20,7 @@ const bin = join(root, 'bin/detcd.mjs');
 const limits = { encoding: 'utf8', timeout: 180_000, env: {} } as const;
 const nodes = engines.filter(({ name }) => /node/i.test(name));
 const alone = (program: string) => ({
-  'run.mjs': `export default { machines: { a: { program: '${program}' } }, *story() {} }`,
+  'run.mjs': `import { node } from 'detcd'; export default { machines: { a: node('${program}') }, *nemesis() {} }`,
 });
 
 it('the documented test is red, shrunk and shown', () => {
@@ -58,7 +59,7 @@ it.for(nodes)('under $name no two machines fetch through one pool', (engine, { s
     'a.js': `const pool = () => globalThis[Symbol.for('undici.globalDispatcher.1')];
         require('assert').equal(pool(), undefined);
         fetch('http://c').catch(() => require('assert')(pool()));`,
-    'run.mjs': `export default { machines: { a: { program: 'a.js' }, b: { program: 'a.js' } }, absent: ['c:80'], durationMs: 100 }`,
+    'run.mjs': `import { node } from 'detcd'; export default { machines: { a: node('a.js', { count: 2, absent: ['c:80'] }) }, durationMs: 100 }`,
   });
   const { status, stdout } = spawnSync(binary, [bin, 'run', 'run.mjs'], { cwd: folder, ...limits });
   expect(status, stdout).toBe(0);
@@ -79,11 +80,11 @@ it('a leak is found, with the call that made it', async () => {
   const run = runSimTest(
     'leak',
     { seeds: 1 },
-    { machines: { a: { program: 'a.js' } } },
+    { machines: { a: node(join(folder, 'a.js')) } },
     join(folder, 'a.test.ts'),
   );
   await expect(run).rejects.toThrow(
-    /two runs of this seed differ[^]*recorded .*Buffer[^]*crypto\.generateKeySync \(a\.js:2\)/,
+    /Nondeterminism detected[^]*recorded .*Buffer[^]*crypto\.generateKeySync \(a\.js:2\)/,
   );
 });
 
@@ -99,7 +100,7 @@ it('nothing of a run stays in memory', () => {
       http2.connect('http://a:81').request().on('data', use);
       fetch('http://a').then(use);
       setInterval(use, 10);`,
-    'run.mjs': `export default { machines: { a: { program: 'a.js' } }, durationMs: 20, settleMs: 0 }`,
+    'run.mjs': `import { node } from 'detcd'; export default { machines: { a: node('a.js') }, durationMs: 100, recoveryMs: 0 }`,
   });
   const args = [
     '--max-old-space-size=100',

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { etcd } from '../../../sim/api/library.ts';
 import { simulated } from './project.ts';
 
 it('etcd sends large responses deterministically', () => {
@@ -10,8 +11,9 @@ it('etcd sends large responses deterministically', () => {
       console.log((await response.json()).kvs[0].value.length, (await client.get('k')).length);
       client.close();`,
   };
-  const run = () => simulated(files, { etcd: { members: 1 }, durationMs: 1 });
+  const run = () =>
+    simulated(files, (node) => ({ machines: { etcd: etcd({ members: 1 }), a: node('a.mjs') } }));
   const first = run();
-  expect([first.said, first.red]).toEqual([['800000 600000'], []]);
-  expect(run().notes).toEqual(first.notes);
+  expect([first.said, first.violations]).toEqual([['800000 600000'], []]);
+  expect(run().info.digest).toEqual(first.info.digest);
 });

@@ -4,13 +4,19 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type Programs, type ProgramStory, unique } from '../../../sim/runtimes/node/scenario.ts';
-import { simulated } from './project.ts';
+import type { Nemesis } from '../../../sim/faults/nemesis.ts';
+import { unique } from '../../../sim/run/findings.ts';
+import type { Runtime } from '../../../sim/run/process.ts';
+import { openRun, runScenario } from '../../../sim/run/run.ts';
+import type { Scenario } from '../../../sim/run/scenario.ts';
+import { node } from '../../../sim/runtimes/node/node.ts';
+import { redis } from '../../../sim/services/redis/service.ts';
+import { type Fields, scenarioOf, simulated } from './project.ts';
 
 it.each(['files.mjs', 'sockets.mjs', 'loop.cjs'])('%s prints what it prints in the real Node', (name) => {
   const file = fileURLToPath(new URL(`testdata/${name}`, import.meta.url));
-  const { said, red, exits } = simulated({ [name]: readFileSync(file, 'utf8') });
-  expect(red).toEqual([]);
+  const { said, violations, exits } = simulated({ [name]: readFileSync(file, 'utf8') });
+  expect(violations).toEqual([]);
   expect(said).toEqual(
     execFileSync(process.execPath, [file], { encoding: 'utf8', env: {} }).trimEnd().split('\n'),
   );
@@ -25,7 +31,7 @@ it('time and chance are the seed’s, in any folder, and no process sees what an
       globalThis.seen = os.seen = 'taken';`,
   };
   const [one, other, again] = ['1', '2', '1'].map((seed) =>
-    simulated(files, { machines: { a: { program: 'a.js', count: 2 } } }, seed),
+    simulated(files, (program) => ({ machines: { a: program('a.js', { count: 2 }) } }), { seed }),
   );
   expect(again?.info.digest).toBe(one?.info.digest);
   expect(new Set([one, other].flatMap((run) => run?.said)).size).toBe(4);
@@ -33,15 +39,12 @@ it('time and chance are the seed’s, in any folder, and no process sees what an
 });
 
 /** Does one thing at 1 s, and another at 4 s. */
-const between = (
-  begin: (story: ProgramStory) => unknown,
-  end: typeof begin = () => undefined,
-): Partial<Programs> => ({
-  *story(story) {
-    yield* story.sleep(1000);
-    begin(story);
-    yield* story.sleep(3000);
-    end(story);
+const between = (begin: (nemesis: Nemesis) => unknown, end: typeof begin = () => undefined): Scenario => ({
+  *nemesis(nemesis) {
+    yield* nemesis.sleep(1000);
+    begin(nemesis);
+    yield* nemesis.sleep(3000);
+    end(nemesis);
   },
 });
 
@@ -58,9 +61,32 @@ describe('faults', () => {
     expect(
       simulated(
         { 'a.js': writer },
-        between((story) => story.crash(1, mode)),
+        between((nemesis) => nemesis.crash(1, mode)),
       ).said,
     ).toEqual(['', left]);
+  });
+
+  it.each([
+    ['kill', 'missing', (nemesis: Nemesis) => nemesis.kill(1)],
+    ['stop', 'missing', (nemesis: Nemesis) => nemesis.stop(1)],
+    ['a power loss that keeps the cache', 'found', (nemesis: Nemesis) => nemesis.crash(1, 'keep')],
+  ])('after %s and then a power loss, an unsynced file is %s', (_, last, end) => {
+    const files = {
+      'a.js': `const fs = require('fs');
+        console.log(fs.existsSync('/data/a') ? 'found' : (fs.writeFileSync('/data/a', 'never synced'), 'missing'));
+        setInterval(() => {}, 1000);`,
+    };
+    const { said } = simulated(files, {
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(500);
+        end(nemesis);
+        yield* nemesis.sleep(100);
+        nemesis.restart(1);
+        yield* nemesis.sleep(500);
+        nemesis.crash(1, 'drop');
+      },
+    });
+    expect(said).toEqual(['missing', 'found', last]);
   });
 
   it('a full disk refuses', () => {
@@ -70,7 +96,7 @@ describe('faults', () => {
     expect(
       simulated(
         files,
-        between((story) => story.fillDisk(1)),
+        between((nemesis) => nemesis.fillDisk(1)),
       ).said,
     ).toEqual(['ENOSPC']);
   });
@@ -83,15 +109,15 @@ describe('faults', () => {
       simulated(
         files,
         between(
-          (story) => story.pause(1),
-          (story) => story.resume(1),
+          (nemesis) => nemesis.pause(1),
+          (nemesis) => nemesis.resume(1),
         ),
       ).said,
     ).toEqual(['4 4']);
     expect(
       simulated(
         files,
-        between((story) => story.clockStep(1, 60_000)),
+        between((nemesis) => nemesis.clockStep(1, 60_000)),
       ).said,
     ).toEqual(['62 2']);
   });
@@ -105,48 +131,78 @@ describe('faults', () => {
   };
 
   it('a connection outlasts a cut with its bytes in order, and ends with its machine', () => {
-    const { notes } = simulated(
+    const { logs } = simulated(
       talk,
       between(
-        (story) => story.isolate(2),
-        (story) => story.heal(),
+        (nemesis) => nemesis.isolate(2),
+        (nemesis) => nemesis.heal(),
       ),
     );
-    expect(notes.map(({ text, atMs }) => [text, atMs > 4000])).toEqual([['0123456789', true]]);
+    expect(logs.map(({ text, atMs }) => [text, atMs > 4000])).toEqual([['0123456789', true]]);
     expect(
       simulated(
         talk,
-        between((story) => story.crash(1, 'drop')),
+        between((nemesis) => nemesis.crash(1, 'drop')),
       ).said,
     ).toEqual(['ECONNRESET', '0123']);
   });
 
-  it('SIGTERM is heard, and a timer that outlasts it is named', () => {
-    const files = { 'a.js': `process.on('SIGTERM', () => console.log('bye'));\nsetInterval(() => {}, 100);` };
-    const { said, red } = simulated(
-      files,
-      between((story) => story.stop(1)),
-    );
-    expect([said[0], red]).toEqual([
-      'bye',
-      ['a was killed 8 s after SIGTERM: its timer (a.js:2) kept it alive'],
+  it('kill closes connections at once, and no power loss does', () => {
+    const outcome = (fault: (nemesis: Nemesis) => unknown) =>
+      simulated(talk, between(fault)).logs.map(({ text, atMs }) => [text, Math.floor(atMs / 1000)]);
+    expect(outcome((nemesis) => nemesis.kill('server'))).toEqual([['0123', 1]]);
+    expect(outcome((nemesis) => nemesis.crash('server', 'keep'))).toEqual([
+      ['ECONNRESET', 3],
+      ['0123', 3],
     ]);
   });
-});
 
-it('etcd answers HTTP: its gateway, and a watch of v2', () => {
-  const files = {
-    'a.js': `const ask = (path, init) => fetch('http://etcd:2379' + path, init).then((response) => response.json());
-      ask('/v2/keys/x?wait=true').then(({ node }) => console.log(node.value));
-      ask('/v3/kv/put', { method: 'POST', body: JSON.stringify({ key: btoa('k'), value: btoa('v') }) });
-      setTimeout(() => ask('/v2/keys/x?value=new', { method: 'PUT' }), 100);`,
-  };
-  const { said, red } = simulated(files, {
-    etcd: { members: 3 },
-    durationMs: 1,
-    check: ({ keys }) => keys()['k'] === 'v',
+  it('held segments arrive when they are let through, in stream order', () => {
+    const files = {
+      ...talk,
+      'server.js': `require('net').createServer((socket) => socket.on('data', (text) => console.log(String(text)))).listen(7)`,
+    };
+    const { logs } = simulated(
+      files,
+      between(
+        (nemesis) => nemesis.hold(['client'], ['server']),
+        (nemesis) => nemesis.letThrough(['client'], ['server'], { how: 'reversed' }),
+      ),
+    );
+    expect(logs.map(({ text, atMs }) => `${text}@${Math.floor(atMs / 2000) * 2}`).join(' ')).toBe(
+      '0@0 1@0 2@0 3@0 4@4 5@4 6@4 7@4 8@4 9@4',
+    );
   });
-  expect([said, red]).toEqual([['new'], []]);
+
+  it('a killed process leaves its unfinished line, and its pending call has an unknown outcome', () => {
+    const files = {
+      'server.js': `require('http').createServer((request, response) => request.url === '/fast' && response.end()).listen(80)`,
+      'client.js': `process.stdout.write('unfinished'); for (const path of ['fast', 'slow']) require('http').get('http://server/' + path, (response) => response.resume())`,
+    };
+    const { said, info } = simulated(files, {
+      ...between((nemesis) => nemesis.kill('client')),
+      recoveryMs: 0,
+    });
+    expect([said, info.summary.operations]).toEqual([['unfinished'], { ok: 1, fail: 0, unknown: 1 }]);
+  });
+
+  it('SIGTERM is heard, and a timer that outlasts it is named', () => {
+    const files = { 'a.js': `process.on('SIGTERM', () => console.log('bye'));\nsetInterval(() => {}, 100);` };
+    const { said, violations } = simulated(
+      files,
+      between((nemesis) => nemesis.stop(1)),
+    );
+    expect([said[0], violations]).toEqual([
+      'bye',
+      [
+        expect.objectContaining({
+          id: 'process/no-failure',
+          messageId: 'node/ignored-sigterm',
+          location: { file: 'a.js', line: 2 },
+        }),
+      ],
+    ]);
+  });
 });
 
 it('Redis speaks its protocol', () => {
@@ -155,22 +211,29 @@ it('Redis speaks its protocol', () => {
   const files = {
     'a.js': `require('net').connect(6379, 'redis').end(${JSON.stringify(`${commands.join('\n')}\n`)}).on('data', (text) => console.log(String(text)))`,
   };
-  const { said, red } = simulated(files, { redis: { members: 1 } });
+  const { said, violations } = simulated(files, (program) => ({
+    machines: { redis: redis(), a: program('a.js') },
+  }));
   expect(said.join('').replace(/ .*/g, '').replaceAll('\r\n', ' ')).toBe(
     '+OK :2 $-1 -WRONGTYPE +OK +QUEUED +QUEUED *2 :1 *2 $1 f $1 v :50 -ERR ',
   );
-  expect(red).toEqual(['redis: the command EVAL is not simulated']);
+  expect(violations).toMatchObject([
+    { id: 'process/fully-simulated', fields: { machine: 'redis', command: 'EVAL' } },
+  ]);
 });
 
-it('notes are lines with objects, or of JSON; a finding shows those that it is about', () => {
+it('logs are lines with objects, or of JSON; a finding shows those that it is about', () => {
   const files = {
     'a.js': `console.log('paid', { id: 1 }); console.log('paid-back', { id: 1 }); console.log('paid', { id: 2 }); console.log('{"msg":"paid","id":1}')`,
   };
-  const { info } = simulated(files, { check: ({ notes }) => unique(notes('paid').map(({ id }) => id)) });
+  const { info } = simulated(files, { check: ({ logs }) => unique(logs('paid'), 'id') });
   expect(info.verdict.violations).toMatchObject([
     {
-      sentence: '1 came twice',
-      lines: ['paid { id: 1 }', '"msg"'].map((text) => expect.stringContaining(text)),
+      messageId: 'scenario/duplicate',
+      fields: { value: '1' },
+      details: ['paid { id: 1 }', '"msg"'].map((text) => ({
+        fields: { text: expect.stringContaining(text) },
+      })),
     },
   ]);
 });
@@ -181,75 +244,173 @@ it('a module is there once, however it is imported', () => {
     'count.ts': 'export let count = 0; export default () => count++;',
     'late.ts': `import add, { count } from './count.js'; add(); console.log(count);`,
   };
-  expect(simulated(files, { machines: { a: { program: 'a.ts' } } }).said).toEqual([
+  expect(simulated(files, (program) => ({ machines: { a: program('a.ts') } })).said).toEqual([
     '2',
     'import.meta import(x)',
   ]);
 });
 
 it.each([() => Promise.resolve(false), () => 0, () => [[false]]])('%s is no pass', (check) => {
-  expect(simulated({ 'a.js': '' }, { check: check as never }).red).toHaveLength(1);
+  expect(simulated({ 'a.js': '' }, { check: check as never }).violations).toHaveLength(1);
 });
 
 it.each([
-  ['all is simulated', `require('net').connect(1, 'nowhere').on('error', () => {})`],
-  ['your check', `console.log('paid', { id: 1 })`],
-  ['no program fails', 'null.x'],
+  ['process/fully-simulated', `require('net').connect(1, 'nowhere').on('error', () => {})`],
+  ['scenario/check', `console.log('paid', { id: 1 })`],
+  ['process/no-failure', 'null.x'],
 ])('"%s" breaks alone, whenever its mistake is made', (name, mistake) => {
   const property = fc.property(fc.nat(29_000), fc.nat(), (atMs, seed) => {
     const files = { 'a.js': `console.log('paid', { id: 1 }); setTimeout(() => ${mistake}, ${atMs})` };
-    const machines = { a: { program: 'a.js', restart: 'never' } } as const;
     const { info } = simulated(
       files,
-      { machines, check: ({ notes }) => unique(notes('paid').map(({ id }) => id)) },
-      String(seed),
+      (program) => ({
+        machines: { a: program('a.js', { restart: 'never' }) },
+        check: ({ logs }) => unique(logs('paid'), 'id'),
+      }),
+      { seed: String(seed) },
     );
-    expect(info.verdict.violations.map(({ check }) => check)).toEqual([name]);
+    expect(info.verdict.violations.map(({ id }) => id)).toEqual([name]);
   });
   fc.assert(property, { numRuns: 5 });
 });
 
-describe('mistakes are told', () => {
+it('a writer waits while the reader does not read', () => {
+  const { logs } = simulated({
+    'server.js': `require('net').createServer((socket) => setTimeout(() => socket.resume(), 5000)).listen(7)`,
+    'client.js': `require('net').connect(7, 'server').write(Buffer.alloc(2e6), () => console.log('written'))`,
+  });
+  expect(logs.map(({ atMs }) => Math.floor(atMs / 1000))).toEqual([5]);
+});
+
+it('node() passes env, args and durable files, and honours restart, mayFail and absent', () => {
+  const files = {
+    'a.js': `console.log(process.env.X, process.argv[2], require('fs').readFileSync('conf/z', 'utf8'));
+      require('net').connect(1, 'nowhere').on('error', () => setTimeout(() => null.x, 2000));`,
+  };
+  const options = {
+    env: { X: 'x' },
+    args: ['y'],
+    files: { 'conf/z': 'z' },
+    restart: 'never',
+    mayFail: true,
+    absent: ['nowhere'],
+  } as const;
+  const { said, exits, violations } = simulated(files, (program) => ({
+    machines: { a: program('a.js', options) },
+    ...between((nemesis) => nemesis.crash(1, 'drop')),
+  }));
+  expect([said.slice(0, 2), exits, violations]).toMatchObject([['x y z', 'x y z'], [{ code: 1 }], []]);
+});
+
+it('node() looks beside the calling file, and then in the working directory', () => {
+  const file = fileURLToPath(new URL('testdata/loop.cjs', import.meta.url));
+  expect(node('./testdata/loop.cjs').options.program).toBe(file);
+  expect(node('test/runtimes/node/testdata/loop.cjs').options.program).toBe(file);
+});
+
+it('runs that are interleaved or never closed do not affect each other', () => {
+  const files = {
+    'a.js': `if (typeof count === 'undefined') count = 0; require('http').createServer().listen(80); setInterval(() => console.log(count++, Math.random()), 500)`,
+  };
+  const request = { scenario: scenarioOf(files), seed: '1' };
+  const { digest } = runScenario(request).info;
+  const runs = [openRun(request), openRun(request), openRun(request)];
+  for (const untilNs of [1e9, 2e9]) for (const run of runs) run.runUntil(untilNs);
+  expect(
+    [runScenario(request), ...runs.slice(1).map((run) => run.close())].map(({ info }) => info.digest),
+  ).toEqual([digest, digest, digest]);
+});
+
+it('a program talks over TCP to another runtime, which writes a file', () => {
+  const sink: Runtime = {
+    name: 'sink',
+    start({ tcp, files }) {
+      const descriptor = files.open('/data/received', { write: true, create: true });
+      tcp.listen(9, (socket) => ({
+        onData: (bytes) => (bytes === null ? socket.close() : files.write(descriptor, bytes)),
+        onError: () => socket.close(),
+      }));
+      return {};
+    },
+  };
+  const { exits, violations } = simulated(
+    { 'a.js': `require('net').connect(9, 'sink').end('hello').resume()` },
+    (program) => ({
+      machines: {
+        sink: { kind: 'sink', members: 1, create: ({ spawn }) => ({ state: spawn(sink) }) },
+        a: program('a.js'),
+      },
+      check: ({ file }) => file('sink', '/data/received') === 'hello',
+    }),
+  );
+  expect([exits, violations]).toMatchObject([[{ code: 0 }], []]);
+});
+
+describe('errors are reported', () => {
+  const location = { file: 'a.js', line: 1 };
+  const [failure, unsimulated] = [{ id: 'process/no-failure' }, { id: 'process/fully-simulated' }];
+
   it.each([
-    ['a.ts', 'enum A { b }\n\nawait 0;\nthrow new Error(A[0]);', 'a threw Error: b (a.ts:4)'],
-    ['a.mjs', 'await new Promise(() => {})', 'top-level await waits for what can never come'],
-    ['a.js', 'process.exit(3)', 'a exited with code 3 without any fault'],
+    [
+      'a.ts',
+      'enum A { b }\n\nawait 0;\nthrow new Error(A[0]);',
+      { ...failure, fields: { machine: 'a', name: 'Error', text: 'b' }, location: { file: 'a.ts', line: 4 } },
+    ],
+    [
+      'a.mjs',
+      'await new Promise(() => {})',
+      { ...failure, fields: { text: expect.stringContaining('top-level await') } },
+    ],
+    ['a.js', 'process.exit(3)', { ...failure, messageId: 'node/error-exit', fields: { code: 3 } }],
     [
       'a.js',
       `try { require('child_process').exec('ls') } catch {}`,
-      'a: child_process.exec is not simulated (a.js:1)',
+      { ...unsimulated, fields: { api: 'child_process.exec' }, location },
     ],
     [
       'a.js',
       `new (require('worker_threads').Worker)('x')`,
-      'a: worker_threads.Worker is not simulated (a.js:1)',
+      { ...unsimulated, fields: { api: 'worker_threads.Worker' }, location },
     ],
     [
       'a.js',
       `require('net').connect(5432).on('error', () => {})`,
-      'a calls localhost:5432 (a.js:1), where nobody ever answers',
+      { ...unsimulated, fields: { address: 'localhost:5432' }, location },
     ],
-    ['a.js', `fetch('https://example.com').catch(() => {})`, 'a calls example.com'],
-    ['a.js', `require('./fast.node')`, 'fast.node is a native add-on'],
-  ])('%s: %s', (program, text, sentence) => {
-    expect(
-      simulated(
-        { [program]: text, 'fast.node': '' },
-        { machines: { a: { program } }, durationMs: 1, settleMs: 100 },
-      ).red[0],
-    ).toContain(sentence);
+    [
+      'a.js',
+      `fetch('https://example.com').catch(() => {})`,
+      { ...unsimulated, fields: { address: 'example.com' } },
+    ],
+    [
+      'a.js',
+      `require('./fast.node')`,
+      { ...failure, fields: { text: expect.stringContaining('fast.node is a native add-on') } },
+    ],
+  ])('%s: %s', (name, text, violation) => {
+    const { violations } = simulated({ [name]: text, 'fast.node': '' }, (program) => ({
+      machines: { a: program(name) },
+      durationMs: 100,
+      recoveryMs: 100,
+    }));
+    expect(violations[0]).toMatchObject(violation);
   });
 
-  it.each([
+  it.each<[Record<string, string>, Fields, RegExp]>([
     [
       { 'a.ts': `import 'absent';` },
       {},
       /a\.ts can't be bundled: .*imports "absent", which is not installed/,
     ],
-    [{}, { machines: { a: { program: 'b.js' } } }, /`machines.a.program`: there is no .*b\.js/],
-    [{ 'a.js': '' }, { etcd: { members: 0 } }, /expected `etcd` to be/],
-    [{ 'a.js': '' }, between((story) => story.machine('b')), /there is no machine b; there are a/],
-  ])('before there is a verdict: %j', (files, more, sentence) => {
-    expect(() => simulated(files, more)).toThrow(sentence);
+    [{}, (program) => ({ machines: { a: program('b.js') } }), /there is no .*b\.js/],
+    [
+      { 'a.js': '' },
+      (program) => ({ machines: { a: program('a.js', { env: { PORT: 80 as never } }) } }),
+      /`env.PORT`/,
+    ],
+    [{ 'a.js': '' }, (program) => ({ machines: { a: program('a.js', { cuont: 2 } as never) } }), /`cuont`/],
+    [{ 'a.js': '' }, between((nemesis) => nemesis.machine('absent')), /machine.*absent/],
+  ])('before there is a verdict: %j', (files, fields, message) => {
+    expect(() => simulated(files, fields)).toThrow(message);
   });
 });

@@ -2,9 +2,11 @@ import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { runScenario } from '../../../scenarios/any_run.ts';
-import { hosted } from '../../../sim/runtimes/node/host.ts';
-import type { Note, Outcome, Programs } from '../../../sim/runtimes/node/scenario.ts';
+import { completeScenario } from '../../../sim/api/complete_scenario.ts';
+import type { LogRecord } from '../../../sim/run/logs.ts';
+import { type RunRequest, runScenario } from '../../../sim/run/run.ts';
+import type { CompleteScenario, RunState, Scenario } from '../../../sim/run/scenario.ts';
+import { node } from '../../../sim/runtimes/node/node.ts';
 import { installIn } from '../../search/swarm/my_scenario.ts';
 import { root } from '../../tidy/sources.ts';
 
@@ -20,25 +22,38 @@ export function project(files: Readonly<Record<string, string>>): string {
   return folder;
 }
 
-/** Each file is a machine of its name, unless `more` says otherwise. No fault but those of its story. */
-export function simulated(files: Readonly<Record<string, string>>, more: Partial<Programs> = {}, seed = '1') {
+/** A scenario's fields. The function form gets a `node` that finds the project's files. */
+export type Fields = Scenario | ((program: typeof node) => Scenario);
+
+/** By default each file runs on a machine of its name, and there are no faults. */
+export function scenarioOf(files: Readonly<Record<string, string>>, fields: Fields = {}): CompleteScenario {
+  const folder = project(files);
+  const program: typeof node = (name, options) => node(join(folder, name), options);
   const machines = Object.fromEntries(
-    Object.keys(files).map((program) => [program.replace(/\..*/, ''), { program }]),
+    Object.keys(files).map((name) => [name.replace(/\..*/, ''), program(name)]),
   );
-  const seen = { notes: [] as Note[], exits: [] as Outcome['exits'] };
-  const check: Programs['check'] = (outcome) => {
-    Object.assign(seen, { notes: outcome.notes(), exits: outcome.exits });
-    return more.check?.(outcome);
+  const given = typeof fields === 'function' ? fields(program) : fields;
+  return completeScenario({ machines, nemesis: { faults: [] }, ...given }, join(folder, 'test.ts'));
+}
+
+/** Runs `scenarioOf`. `said` has the text of each logged line. */
+export function simulated(
+  files: Readonly<Record<string, string>>,
+  fields: Fields = {},
+  request: Partial<RunRequest> = {},
+) {
+  const scenario = scenarioOf(files, fields);
+  const seen = { logs: [] as LogRecord[], exits: [] as RunState['exits'] };
+  const check: Scenario['check'] = (state) => {
+    Object.assign(seen, { logs: state.logs(), exits: state.exits });
+    return scenario.check?.(state);
   };
-  const scenario = hosted(
-    { machines, story: (story) => story.sleep(0), ...more, check },
-    join(project(files), 'test.ts'),
-  );
-  const { info } = runScenario({ scenario, seed });
+  const { info, trace } = runScenario({ scenario: { ...scenario, check }, seed: '1', ...request });
   return {
     ...seen,
     info,
-    said: seen.notes.map(({ text }) => text),
-    red: info.verdict.violations.map(({ sentence }) => sentence),
+    trace,
+    said: seen.logs.map(({ text }) => text),
+    violations: info.verdict.violations,
   };
 }

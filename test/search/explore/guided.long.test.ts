@@ -1,11 +1,13 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { crashStorm } from '../../../scenarios/etcd/crash_storm.ts';
-import { etcd, type RunRequest, runScenario } from '../../../sim/services/etcd/run.ts';
-import { checkInterventions } from '../../../sim/faults/check.ts';
+import { runScenario, type RunRequest } from '../../../sim/run/run.ts';
 import { coverageOf, exploreGuided, mutated } from '../../../sim/search/guided.ts';
 import { RandomStream } from '../../../sim/world/random.ts';
 import { red } from '../shrink/tiny.ts';
+import { builtInFaults } from '../../../sim/services/etcd/faults/index.ts';
+import { etcdLanes } from '../../viz/lanes.ts';
+import { violationKey } from '../../../sim/trace/violation.ts';
 
 const request: RunRequest = { scenario: crashStorm, seed: '1', members: 3, clients: 1, durationMs: 2500 };
 const short = { ...request, interventions: [], durationMs: 1500 };
@@ -25,13 +27,13 @@ describe('what a run covers', () => {
 
 describe('a changed list', () => {
   it('still fits its run, is in order, and is the same for the same stream', () => {
-    const world = { members: 3, endNs: 5_000_000_000 };
+    const world = { members: [1, 2, 3], endNs: 5_000_000_000 };
     const list = stormy.info.interventions;
     fc.assert(
       fc.property(fc.nat(), (seed) => {
         const change = () => mutated(list, list.slice(3), world, new RandomStream(`mutate/${seed}`));
         const next = change();
-        checkInterventions(next, { machines: 3, clients: 1 });
+        builtInFaults.parseSchedule(next, etcdLanes(3, 1));
         const times = next.map(({ atNs }) => atNs);
         expect(times).toEqual([...times].sort((a, b) => a - b));
         for (const atNs of times) expect(atNs).toBeLessThanOrEqual(world.endNs);
@@ -47,7 +49,7 @@ describe('a changed list', () => {
 
 describe('a guided search', () => {
   it('changes what reached something new, keeps what does, and is the same every time', () => {
-    const search = () => exploreGuided(etcd, request, { seed: 's', guided: true, goOn: (runs) => runs < 10 });
+    const search = () => exploreGuided(request, { seed: 's', guided: true, goOn: (runs) => runs < 10 });
     const found = search();
     expect(found.runs).toBe(10);
     expect(found.mutants).toBeGreaterThan(1);
@@ -64,17 +66,16 @@ describe('a guided search', () => {
   });
 
   it('runs only new seeds when it is not to be guided', () => {
-    const found = exploreGuided(etcd, request, { seed: 's', guided: false, goOn: (runs) => runs < 3 });
+    const found = exploreGuided(request, { seed: 's', guided: false, goOn: (runs) => runs < 3 });
     expect(found).toMatchObject({ runs: 3, mutants: 0 });
     expect(new Set(found.kept.map(({ seed }) => seed)).size).toBe(found.kept.length);
   });
 
   it('tells what broke', () => {
     const found = exploreGuided(
-      etcd,
       { scenario: red, seed: '1' },
       { seed: '1', guided: true, goOn: (runs) => runs < 1 },
     );
-    expect([...found.failures.keys()]).toEqual(['never three: a third write']);
+    expect([...found.failures.keys()]).toEqual([violationKey({ id: 'never three', messageId: 'verbatim' })]);
   });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { etcd, type RunRequest, runScenario } from '../../../sim/services/etcd/run.ts';
+import { runScenario, type RunRequest } from '../../../sim/run/run.ts';
 import { caseOf, foundIn, runCandidate, type RunsAtOnce } from '../../../sim/search/candidates.ts';
 import { shrink } from '../../../sim/search/shrink.ts';
 import { red } from './tiny.ts';
@@ -16,7 +16,7 @@ function backwards(width: number, windows: number[] = []): RunsAtOnce {
       const files = candidates.map(() => null) as (ReturnType<typeof runCandidate> | null)[];
       for (let i = candidates.length - 1; i >= 0; i--) {
         const candidate = candidates[i];
-        if (candidate !== undefined) files[i] = runCandidate(etcd, recorded, candidate);
+        if (candidate !== undefined) files[i] = runCandidate(recorded, candidate);
       }
       const position = files.findIndex((file) => file !== null && foundIn(file.info, target) !== undefined);
       const file = files[position];
@@ -26,13 +26,13 @@ function backwards(width: number, windows: number[] = []): RunsAtOnce {
 }
 
 describe('candidates that are tried side by side', () => {
-  const alone = shrink(etcd, base, { goOn: () => true });
+  const alone = shrink(base, { goOn: () => true });
 
   it('come to the same run as one after the other, with the same count of tries', () => {
     expect(alone.after.clients).toBe(1);
     for (const width of [2, 5]) {
       const windows: number[] = [];
-      const together = shrink(etcd, base, { goOn: () => true, atOnce: backwards(width, windows) });
+      const together = shrink(base, { goOn: () => true, atOnce: backwards(width, windows) });
       expect(together.file.info.digest).toBe(alone.file.info.digest);
       expect(together.after).toEqual(alone.after);
       expect([together.tried, together.accepted]).toEqual([alone.tried, alone.accepted]);

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { findScenario } from '../../../scenarios/catalogue.ts';
-import { runScenario } from '../../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../../sim/services/etcd/scenario.ts';
+import { runScenario } from '../../../sim/run/run.ts';
+import type { EtcdScenario } from '../../../sim/services/etcd/service.ts';
 import { decodeRunFile, encodeRunFile } from '../../../sim/trace/codec.ts';
 import { detcdHere } from '../../cli/run_here.ts';
 import { withStoredFaults } from '../../fault_schedules.ts';
@@ -13,7 +13,7 @@ import { withStoredFaults } from '../../fault_schedules.ts';
 let folder = '';
 beforeAll(() => {
   folder = mkdtempSync(join(tmpdir(), 'detcd-shrink-'));
-  const scenario = findScenario('power-failure') as Scenario;
+  const scenario = findScenario('power-failure') as EtcdScenario;
   const sizes = { members: 3, clients: 2, durationMs: 3000 };
   const request = withStoredFaults({ scenario, seed: '34', ...sizes, bugs: ['respond-before-fsync'] });
   writeFileSync(join(folder, 'failing.detcd'), gzipSync(encodeRunFile(runScenario(request))));
@@ -51,11 +51,11 @@ describe('detcd shrink', () => {
     const told = JSON.parse(out) as {
       before: object;
       left: string[];
-      violation: { check: string };
+      violation: { id: string };
       files: null;
     };
     expect(told.before).toEqual({ members: 5, clients: 5, durationMs: 14_000, interventions: 37 });
-    expect(told.violation.check).toBe('linearizability');
+    expect(told.violation.id).toBe('history/linearizability');
     expect(told.files).toBe(null);
   });
 
@@ -127,32 +127,30 @@ describe('detcd fork', () => {
 describe('a list that was written by hand', () => {
   it('is refused in a sentence if it names a member that is not there', () => {
     const { info, trace } = read(join(folder, 'failing.detcd'));
-    const interventions = [{ atNs: 5, kind: 'pause', member: 4 } as const, ...info.interventions];
+    const interventions = [{ atNs: 5, kind: 'pause', member: 9 } as const, ...info.interventions];
     const path = join(folder, 'written.detcd');
     writeFileSync(path, encodeRunFile({ info: { ...info, interventions }, trace }));
     for (const command of ['replay', 'shrink']) {
       const { code, err, out } = detcdHere(command, path);
-      expect(err).toContain(
-        'pause: expected member to be the number of a member (the run has members 1 to 3), got 4',
-      );
+      expect(err).toContain('(pause): `member` names 9, which is not');
       expect({ code, out }).toEqual({ code: 2, out: '' });
     }
   });
 });
 
 it.each([
-  [['shrink'], 'expected a trace file or the name of a scenario, got nothing'],
+  [['shrink'], "missing required argument 'RUN'"],
   [['shrink', 'missing.detcd'], "missing.detcd: can't read it: no such file or directory"],
   [['shrink', 'nonsense'], 'there is no scenario "nonsense"'],
   [['shrink', './x.detcd', '--seed', '3'], '--seed: ./x.detcd is a trace, which says itself which run it is'],
   [['shrink', 'split-vote', '--time', 'soon'], '--time: expected a time'],
   [['shrink', 'split-vote', '--import', 'x'], '--import: only with a trace that was recorded on directories'],
-  [['fork', 'split-vote'], '--at: expected the virtual time of the fork'],
+  [['fork', 'split-vote'], "required option '--at <T>' not specified"],
   [['fork', 'split-vote', '--at', 'end'], '--at: expected the virtual time of the fork'],
   [['fork', 'split-vote', '--at', '99h'], 'expected a time until the load ends at'],
   [
     ['fork', 'split-vote', '--at', '1s', '--rest', 'all'],
-    '--rest: expected one of recorded, nothing, nemesis',
+    "'--rest <WHAT>' argument 'all' is invalid. Allowed choices are recorded, nothing, nemesis",
   ],
   [
     ['fork', 'split-vote', '--at', '1s', '--name', 'a/b'],
@@ -162,7 +160,7 @@ it.each([
   [['fork', 'split-vote', '--at', '1s', '--intervene', '[]'], '--intervene: expected JSON such as'],
   [
     ['fork', 'split-vote', '--at', '1s', '--intervene', '{"kind":"zap"}'],
-    'expected kind to be one of crash,',
+    'has this fault. The kinds are crash,',
   ],
   [
     [
@@ -179,11 +177,11 @@ it.each([
     ['fork', 'split-vote', '--duration', '2s', '--at', '1s', '--intervene', '{"kind":"heal","atMs":3}'],
     'a fork at 1 s changes nothing before its own time',
   ],
-  [['explore', 'split-vote'], 'expected only flags, got "split-vote"'],
+  [['explore', 'split-vote'], 'too many arguments'],
   [['explore', '--members', '9'], '--members: expected a whole number from 1 to 4, got "9"'],
   [['explore', '--bug', 'gremlin'], 'there is no planted bug "gremlin"'],
   [['explore', '--runs', '3'], '--runs: only with --guided SCENARIO'],
-  [['explore', '--guided', 'split-vote', '--depth', '3'], '--depth: not with --guided'],
+  [['explore', '--guided', 'split-vote', '--depth', '3'], "cannot be used with option '--depth <N>'"],
 ])('answers %j with a sentence and exit code 2', (args, sentence) => {
   const { code, out, err } = detcdHere(...args);
   expect(err).toContain(sentence);

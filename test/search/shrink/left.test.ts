@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
 import { findScenario } from '../../../scenarios/catalogue.ts';
-import { runScenario } from '../../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../../sim/services/etcd/scenario.ts';
+import { runScenario } from '../../../sim/run/run.ts';
+import type { EtcdScenario } from '../../../sim/services/etcd/service.ts';
 import { caseOf } from '../../../sim/search/candidates.ts';
 import { leftInWords, loadCalls } from '../../../sim/search/shrunk_words.ts';
 
-const readers = findScenario('slow-readers') as Scenario;
+const readers = findScenario('slow-readers') as EtcdScenario;
 
 function left(durationMs: number): { readonly lines: readonly string[]; readonly calls: number } {
   const request = { scenario: readers, seed: '1', members: 1, clients: 5, durationMs, interventions: [] };

@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest';
 import { mixedRegisters, registers } from '../../../scenarios/workloads/registers.ts';
-import { runScenario } from '../../../sim/services/etcd/run.ts';
-import type { Scenario } from '../../../sim/services/etcd/scenario.ts';
+import { runScenario } from '../../../sim/run/run.ts';
+import { etcd, type EtcdScenario } from '../../../sim/services/etcd/service.ts';
 import { rangesOf } from '../../../sim/search/candidates.ts';
 import { loadCalls } from '../../../sim/search/shrunk_words.ts';
 import { decodeRunFile, encodeRunFile } from '../../../sim/trace/codec.ts';
 import type { ClientLoad } from '../../../sim/trace/run_info.ts';
 
-const calm: Scenario = {
+const calm: EtcdScenario = {
   name: 'calm-load',
-  sentence: 'Nothing goes wrong.',
-  members: 3,
+  description: 'Nothing goes wrong.',
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 2,
   durationMs: 4000,
   workload: registers(mixedRegisters),
@@ -63,7 +63,7 @@ describe('a client of which only some operations are left', () => {
   });
 
   it('sleeps in earnest when its script waits for something without asking', () => {
-    const waiting: Scenario = {
+    const waiting: EtcdScenario = {
       ...calm,
       *workload(client) {
         for (let i = 0; i < 20_000; i++) yield* client.sleep(1);

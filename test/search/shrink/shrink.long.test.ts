@@ -1,17 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { etcd, type RunRequest, runScenario } from '../../../sim/services/etcd/run.ts';
-import {
-  type Intervention,
-  type InterventionAction,
-  plainer,
-  renumbered,
-} from '../../../sim/faults/intervention.ts';
-import { targetOf } from '../../../sim/search/candidates.ts';
+import { runScenario, type RunRequest } from '../../../sim/run/run.ts';
+import { type Intervention, type InterventionAction } from '../../../sim/faults/intervention.ts';
 import { shrink, ShrinkError, type Shrunk } from '../../../sim/search/shrink.ts';
 import { leftInWords, loadCalls } from '../../../sim/search/shrunk_words.ts';
 import { decodeRunFile, encodeRunFile } from '../../../sim/trace/codec.ts';
 import { defaultLinks } from '../../../sim/world/network.ts';
 import { red, tiny } from './tiny.ts';
+import { violationKey } from '../../../sim/trace/violation.ts';
+import { builtInFaults } from '../../../sim/services/etcd/faults/index.ts';
 
 const failing: RunRequest = { scenario: tiny, seed: '3', bugs: ['respond-before-fsync'] };
 const always = { goOn: () => true };
@@ -77,18 +73,18 @@ const everyKind: readonly InterventionAction[] = [
 describe('a failing run', { timeout: 120_000 }, () => {
   it('becomes small, keeps its violation, and replays', () => {
     // Its first violation needs no fault at all.
-    const check = 'promises outlive a crash';
-    const shrunk = shrink(etcd, failing, { ...always, check });
+    const check = 'raft/durable-state';
+    const shrunk = shrink(failing, { ...always, check });
     expect(shrunk.exhausted).toBe(true);
     expect(shrunk.before.interventions.length).toBeGreaterThan(3);
     expect(shrunk.after.interventions.length).toBeLessThanOrEqual(4);
     expect(shrunk.after.durationMs).toBeLessThanOrEqual(4000);
     expect(loadCalls(shrunk.file).length).toBeLessThanOrEqual(6);
-    const wanted = runScenario(failing).info.verdict.violations.find((each) => each.check === check);
-    expect(wanted === undefined ? null : targetOf(wanted)).toEqual(targetOf(shrunk.violation));
+    const wanted = runScenario(failing).info.verdict.violations.find((each) => each.id === check);
+    expect(wanted === undefined ? null : violationKey(wanted)).toEqual(violationKey(shrunk.violation));
     const again = replayed(shrunk);
     expect(again.info.digest).toBe(shrunk.file.info.digest);
-    expect(again.info.verdict.violations.map(targetOf)).toContainEqual(targetOf(shrunk.violation));
+    expect(again.info.verdict.violations.map(violationKey)).toContainEqual(violationKey(shrunk.violation));
     const words = leftInWords(shrunk.file, shrunk.after).join('\n');
     expect(words).toMatch(/at \d\.\d{3} s {2}crash n\d/);
     expect(words).toMatch(/at \d\.\d{3} s {2}c\d: (put|compareAndSwap|delete) key\d/);
@@ -99,7 +95,7 @@ describe('a failing run', { timeout: 120_000 }, () => {
       let left = 25;
       return () => left-- > 0;
     };
-    const [one, two] = [few(), few()].map((goOn) => shrink(etcd, failing, { goOn }));
+    const [one, two] = [few(), few()].map((goOn) => shrink(failing, { goOn }));
     expect(one?.file.info.digest).toBe(two?.file.info.digest);
     expect(one?.after).toEqual(two?.after);
   });
@@ -112,14 +108,14 @@ describe('a failing run', { timeout: 120_000 }, () => {
     const request = { scenario: red, seed: '1', interventions: noise };
     const done = new Set(runScenario(request).info.interventions.map(({ kind }) => kind));
     expect([...done].sort()).toEqual([...new Set(noise.map(({ kind }) => kind))].sort());
-    const { after, file } = shrink(etcd, request, always);
+    const { after, file } = shrink(request, always);
     expect(after.interventions).toEqual([]);
     expect(after).toMatchObject({ members: 1, clients: 1 });
     expect(loadCalls(file).map(({ words }) => words)).toEqual([expect.stringMatching(/^put a = \d+$/)]);
   });
 
   it('says when the time was up, and still has a run that fails', () => {
-    const shrunk = shrink(etcd, failing, { goOn: () => false });
+    const shrunk = shrink(failing, { goOn: () => false });
     expect(shrunk).toMatchObject({ tried: 0, accepted: 0, exhausted: false });
     expect(shrunk.after).toEqual(shrunk.before);
     expect(shrunk.file.info.verdict.passed).toBe(false);
@@ -127,15 +123,15 @@ describe('a failing run', { timeout: 120_000 }, () => {
 
   it('keeps the violation of the check that was asked for', () => {
     const { verdict } = runScenario(failing).info;
-    const last = verdict.violations.at(-1)?.check ?? '';
+    const last = verdict.violations.at(-1)?.id ?? '';
     let left = 5;
-    const shrunk = shrink(etcd, failing, { goOn: () => left-- > 0, check: last });
-    expect(shrunk.violation.check).toBe(last);
-    expect(() => shrink(etcd, failing, { ...always, check: 'no such' })).toThrow(ShrinkError);
+    const shrunk = shrink(failing, { goOn: () => left-- > 0, check: last });
+    expect(shrunk.violation.id).toBe(last);
+    expect(() => shrink(failing, { ...always, check: 'no such' })).toThrow(ShrinkError);
   });
 
   it('that passes can not be shrunk', () => {
-    expect(() => shrink(etcd, { ...failing, bugs: [], durationMs: 1000 }, always)).toThrow('the run passes');
+    expect(() => shrink({ ...failing, bugs: [], durationMs: 1000 }, always)).toThrow('the run passes');
   });
 });
 
@@ -154,7 +150,7 @@ describe('plainer parameters', () => {
       let front = [action];
       for (let depth = 0; front.length > 0; depth++) {
         expect(depth).toBeLessThan(10);
-        front = front.flatMap(plainer);
+        front = front.flatMap((each) => builtInFaults.shrinkCandidates(each));
         for (const each of front) expect(JSON.stringify(each)).not.toBe(JSON.stringify(action));
         front = front.filter((each) => !seen.has(JSON.stringify(each)));
         for (const each of front) seen.add(JSON.stringify(each));
@@ -183,11 +179,11 @@ describe('a world of fewer endpoints', () => {
       { atNs: 9, kind: 'repeat', from: [2, 3], to: [1], type: 'MsgApp', last: 1 },
     ];
     const clients = new Map([[2, 1]]);
-    expect(renumbered(list, numbers, clients).at(-2)).toEqual({ ...list[8], client: 1 });
-    expect(renumbered(list, numbers, new Map([[1, 1]])).some(({ kind }) => kind === 'slowClient')).toBe(
-      false,
-    );
-    expect(renumbered(list, numbers)).toEqual([
+    expect(builtInFaults.renumbered(list, numbers, clients).at(-2)).toEqual({ ...list[8], client: 1 });
+    expect(
+      builtInFaults.renumbered(list, numbers, new Map([[1, 1]])).some(({ kind }) => kind === 'slowClient'),
+    ).toBe(false);
+    expect(builtInFaults.renumbered(list, numbers)).toEqual([
       { atNs: 2, kind: 'crash', member: 2, mode: 'drop' },
       { atNs: 3, kind: 'cut', from: [1], to: [2, 3] },
       { atNs: 6, kind: 'diskSwap', members: [2, 1] },

@@ -1,11 +1,12 @@
 import { mixedRegisters, registers } from '../../../scenarios/workloads/registers.ts';
-import type { Scenario } from '../../../sim/services/etcd/scenario.ts';
+import { etcd, type EtcdScenario } from '../../../sim/services/etcd/service.ts';
+import { verbatim } from '../../../sim/base/message.ts';
 
 /** Small enough to be run a hundred times in a second. */
-export const tiny: Scenario = {
+export const tiny: EtcdScenario = {
   name: 'tiny-power-failure',
-  sentence: 'Disks are slow, and then the power fails.',
-  members: 3,
+  description: 'Disks are slow, and then the power fails.',
+  machines: { etcd: etcd({ members: 3 }) },
   clients: 2,
   durationMs: 2000,
   workload: registers({ ...mixedRegisters, pauseMeanMs: 40 }),
@@ -29,10 +30,10 @@ export const tiny: Scenario = {
 };
 
 /** Breaks its own promise whatever the faults are: as soon as a client's third write, or a later one, succeeds. */
-export const red: Scenario = {
+export const red: EtcdScenario = {
   name: 'never-three',
-  sentence: 'From the third on no write is acknowledged.',
-  members: 5,
+  description: 'From the third on no write is acknowledged.',
+  machines: { etcd: etcd({ members: 5 }) },
   clients: 2,
   durationMs: 2500,
   *workload(client) {
@@ -43,10 +44,10 @@ export const red: Scenario = {
     }
   },
   *nemesis() {},
-  judge: ({ notes }) => {
+  check: ({ notes }) => {
     const third = notes.find(({ data }) => typeof data === 'number' && data >= 3);
-    const violations = third === undefined ? [] : [{ sentence: 'a third write', atNs: third.ns }];
-    return [{ name: 'never three', guarantee: 'None; a test.', detail: '', violations }];
+    const violations = third === undefined ? [] : [{ ...verbatim('a third write'), atNs: third.ns }];
+    return [{ id: 'never three', guarantee: 'None; a test.', violations }];
   },
   sometimes: [],
 };

@@ -1,13 +1,16 @@
 import { describe, expect, it } from 'vitest';
 import { findScenario } from '../../../scenarios/catalogue.ts';
 import { leftText } from '../../../sim/api/format.ts';
-import { type Campaign, progressLine, runCampaign } from '../../../cli/swarm.ts';
+import { progressLine } from '../../../cli/commands/swarm.ts';
+import { type Campaign, runCampaign } from '../../../sim/api/campaign.ts';
 import type { RunAnswer, Runner } from '../../../sim/api/swarm_runs.ts';
-import type { Scenario } from '../../../sim/services/etcd/scenario.ts';
+import type { EtcdScenario } from '../../../sim/services/etcd/service.ts';
 import type { SwarmRun } from '../../../sim/search/swarm.ts';
 import { failing, result } from './results.ts';
+import { verbatim } from '../../../sim/base/message.ts';
+import { createViolation } from '../../../sim/trace/violation.ts';
 
-const scenario = findScenario('calm-days') as Scenario;
+const scenario = findScenario('calm-days') as EtcdScenario;
 const campaign: Campaign = {
   plan: { scenarios: ['a', 'b'], firstSeed: 1, runs: 20, shard: { number: 1, count: 1 }, canaryEvery: 0 },
   settings: { bugs: [] },
@@ -93,15 +96,19 @@ describe('a campaign', () => {
   });
 
   it('makes a failure of a run that was lost', async () => {
-    const lost = new Told(() => ({ kind: 'lost', check: 'it died', reason: 'out of memory', wallMs: 7 }));
+    const lost = new Told(() => ({
+      kind: 'lost',
+      violation: createViolation('run/thread-survives', verbatim('out of memory'), 0),
+      wallMs: 7,
+    }));
     const [first] = await runCampaign(
       { ...campaign, plan: { ...campaign.plan, runs: 1 } },
       [lost],
       () => undefined,
     );
     expect(first).toMatchObject({ scenario: 'a', seed: '1', passed: false, digest: null, wallMs: 7 });
-    expect(first?.members).toBe(scenario.members);
-    expect(first?.failures[0]).toMatchObject({ check: 'it died', sentence: 'out of memory' });
+    expect(first?.members).toBe(scenario.machines.etcd.members);
+    expect(first?.failures[0]).toMatchObject({ id: 'run/thread-survives', message: 'out of memory' });
   });
 });
 

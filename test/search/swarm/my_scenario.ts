@@ -10,15 +10,14 @@ export function installIn(folder: string): void {
 }
 
 const body = (nemesis: string): string => `
-  sentence: 'A story of my own.',
-  members: 3,
+  description: 'A story of my own.',
   clients: 2,
   durationMs: 2000,
   workload: registers({ ...mixedRegisters, keys: 2 }),
   *nemesis(story) {
     ${nemesis}
   },
-  sometimes: [{ goal: 'somebody led', when: (facts) => facts.leaderTerms > 0 }],
+  sometimes: [{ goal: 'somebody led', when: ({ services }) => services.etcd.facts.leaderTerms > 0 }],
 `;
 
 const usual =
@@ -28,18 +27,18 @@ const usual =
 export function writeTypeScript(folder: string, name = 'my-own', nemesis = usual): string {
   writeFileSync(
     join(folder, 'words.ts'),
-    `import type { Story } from 'detcd/scenario';
-export const words = (story: Story): string => \`\${story.members.length satisfies number} members\`;\n`,
+    `import type { Nemesis } from 'detcd';
+export const words = (story: Nemesis): string => \`\${story.members.length satisfies number} members\`;\n`,
   );
   const path = join(folder, `${name}.ts`);
   writeFileSync(
     path,
-    `import { type Scenario, mixedRegisters, registers } from 'detcd/scenario';
+    `import { scenario } from 'detcd';
+import { mixedRegisters, registers } from 'detcd/scenario';
 import { words } from './words.ts';
 
-const scenario: Scenario = {
-  name: '${name}',${body(nemesis)}};
-export default scenario;\n`,
+export default scenario({
+  name: '${name}',${body(nemesis)}});\n`,
   );
   return path;
 }

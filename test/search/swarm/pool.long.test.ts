@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { findScenario } from '../../../scenarios/catalogue.ts';
 import { runOne, ThreadRunner } from '../../../sim/api/swarm_runs.ts';
-import type { Scenario } from '../../../sim/services/etcd/scenario.ts';
+import type { EtcdScenario } from '../../../sim/services/etcd/service.ts';
 import { installIn, writeJavaScript } from './my_scenario.ts';
 
 let folder = '';
@@ -28,8 +28,7 @@ describe('a thread', () => {
     const answer = await runner.run(named('endless'));
     expect(answer).toMatchObject({
       kind: 'lost',
-      check: 'the run did not end',
-      reason: 'it took longer than 1.5 s of real time',
+      violation: { id: 'run/terminates', fields: { seconds: 1.5 } },
     });
     await runner.stop();
   });
@@ -37,8 +36,11 @@ describe('a thread', () => {
   it('is started again after a run that killed it, and makes the same run as this one', async () => {
     const runner = new ThreadRunner(settings('killer', 'process.exit(3);'), 60_000);
     const killed = await runner.run(named('killer'));
-    expect(killed).toMatchObject({ kind: 'lost', reason: 'the thread ended with code 3' });
-    const calm = findScenario('calm-days') as Scenario;
+    expect(killed).toMatchObject({
+      kind: 'lost',
+      violation: { id: 'run/thread-survives', fields: { code: 3 } },
+    });
+    const calm = findScenario('calm-days') as EtcdScenario;
     for (const seed of ['1', '2']) {
       const answer = await runner.run({ ...named('calm-days'), seed }); // oxlint-disable-line no-await-in-loop
       const here = runOne({ ...named('calm-days'), seed }, calm, sizes);

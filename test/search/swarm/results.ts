@@ -1,4 +1,6 @@
-import { signatureOf, type SwarmResult } from '../../../sim/search/swarm.ts';
+import { type SwarmResult } from '../../../sim/search/swarm.ts';
+import { verbatim } from '../../../sim/base/message.ts';
+import { createViolation, violationKey } from '../../../sim/trace/violation.ts';
 
 /** A green run. */
 export function result(scenario: string, seed: number, changed: Partial<SwarmResult> = {}): SwarmResult {
@@ -26,6 +28,7 @@ export function result(scenario: string, seed: number, changed: Partial<SwarmRes
 }
 
 export function failing(scenario: string, seed: number, check: string, sentence: string): SwarmResult {
-  const failure = { check, signature: signatureOf(check, sentence), sentence, lines: ['because'], atNs: 1 };
+  const violation = createViolation(check, verbatim(sentence), 1, { details: [verbatim('because')] });
+  const failure = { ...violation, signature: violationKey(violation) };
   return result(scenario, seed, { passed: false, failures: [failure] });
 }

@@ -2,15 +2,17 @@ import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { UsageError } from '../../../sim/api/errors.ts';
-import { resultsPath } from '../../../cli/swarm.ts';
-import { collect, exitCodeOf, summary, swarmPage } from '../../../cli/swarm_report.ts';
-import { readResults, ResultsWriter, type SessionLine } from '../../../cli/swarm_results.ts';
+import { UsageError } from '../../../sim/base/usage_error.ts';
+import { resultsPath } from '../../../cli/commands/swarm.ts';
+import { collect, exitCodeOf, summary, swarmPage } from '../../../sim/api/swarm_report.ts';
+import { readResults, ResultsWriter } from '../../../sim/api/swarm_results.ts';
+import { type SessionLine } from '../../../sim/search/swarm_results.ts';
 import { failing, result } from './results.ts';
+import { verbatim } from '../../../sim/base/message.ts';
 
 const session: SessionLine = {
   kind: 'detcd swarm',
-  version: 1,
+  version: 2,
   build: '0.1.0',
   bugs: [],
   sources: {},
@@ -62,11 +64,14 @@ describe('a file of results', () => {
   it.each([
     ['', /expected the results of `detcd swarm`, found none/],
     ['hello\n', /line 1: expected a line of `detcd swarm`, found no JSON/],
-    ['{"kind":"other"}\n', /line 1: expected a line of `detcd swarm`, found something else/],
-    ['null\n', /line 1: .* found something else/],
-    [`${JSON.stringify({ kind: 'run', ...result('a', 1) })}\n`, /line 1: .* found a run before any session/],
-    [`${JSON.stringify(session)}\n{"kind":"run"}\n`, /line 2: .* found something else/],
-    [`${JSON.stringify({ ...session, version: 9 })}\n`, /results of version 9; this build reads version 1/],
+    ['{"kind":"other"}\n', /line 1: expected kind to be "detcd swarm", found "other"/],
+    ['null\n', /line 1: .* found null/],
+    [`${JSON.stringify({ kind: 'run', ...result('a', 1) })}\n`, /line 1: .* "detcd swarm", found "run"/],
+    [
+      `${JSON.stringify(session)}\n{"kind":"run"}\n`,
+      /line 2: expected scenario to be a string, found undefined/,
+    ],
+    [`${JSON.stringify({ ...session, version: 9 })}\n`, /results of version 2, found version 9/],
   ])('is refused in a sentence if it is %j', (text, sentence) => {
     const path = join(folder, 'bad.jsonl');
     writeFileSync(path, text);
@@ -101,7 +106,7 @@ describe('files put together', () => {
     expect(collect([one]).missing).toEqual([]);
     const last = readResults(written('m4.jsonl', [result('a', 2), result('a', 5)], shard(2)));
     expect(exitCodeOf(collect([one, last, three], { allShards: true }))).toBe(0);
-    expect(exitCodeOf({ red: ['x'], missing: ['y'] })).toBe(1);
+    expect(exitCodeOf({ red: [verbatim('x')], missing: ['y'] })).toBe(1);
   });
 
   it('must be of one build, and of the same scenario files', () => {
@@ -126,8 +131,8 @@ describe('what people read', () => {
       failpoints: { beforeSave: 2, afterSave: 0 },
     }),
     result('calm-days', 2, { missed: ['a goal'] }),
-    failing('mine', 7, 'linearizability', 'get(<key1>) = "x"'),
-    failing('mine', 9, 'linearizability', 'get(<key2>) = "y"'),
+    failing('mine', 7, 'history/linearizability', 'get(<key1>) = "x"'),
+    failing('mine', 9, 'history/linearizability', 'get(<key2>) = "y"'),
   ];
 
   it('names each failure once, with the lines that make it again, and what was never reached', () => {
@@ -135,7 +140,7 @@ describe('what people read', () => {
     const text = summary(collect([readResults(path)]), (words) => words);
     expect(text).toContain('RED\n  2 of 4 runs failed\n  calm-days never reached this in 2 runs: a goal');
     expect(text).toContain('failures, in 1 group');
-    expect(text).toContain('2 runs: linearizability');
+    expect(text).toContain('2 runs: history/linearizability');
     expect(text).toContain("npx detcd run './my own/<b>.ts' --seed 7 --members 3 --clients 2 --duration 1s");
     expect(text).toMatch(/failpoints {2}1 of \d+ ended a member; armed in vain: afterSave/);
     expect(text).toMatch(/faults +crash 3/);

@@ -1,13 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { nsPerMs } from '../../../core/limits.ts';
 import { crashStorm } from '../../../scenarios/etcd/crash_storm.ts';
-import { etcd, openRun, type OpenRun, type RunRequest, runScenario } from '../../../sim/services/etcd/run.ts';
+import { openRun, type RunRequest, runScenario } from '../../../sim/run/run.ts';
 import type { Intervention } from '../../../sim/faults/intervention.ts';
 import { forkedList, ForkError, forkRun, type Rest, Timeline } from '../../../sim/search/timeline.ts';
 import { encodeRunFile } from '../../../sim/trace/codec.ts';
 import { eventsOfKind, firstDifference } from '../../../sim/trace/trace.ts';
 import { tiny } from '../shrink/tiny.ts';
 import { withStoredFaults } from '../../fault_schedules.ts';
+import { clusterOf } from '../../../sim/services/etcd/service.ts';
 
 const request: RunRequest = { scenario: crashStorm, seed: '5', members: 3, clients: 2, durationMs: 3000 };
 const whole = runScenario(request);
@@ -17,15 +18,15 @@ const asList: RunRequest = { ...request, interventions: recorded };
 function straightRun(atNs: number, of = request) {
   const run = openRun(of);
   run.runUntil(atNs);
-  return run.cluster.world.trace;
+  return run.trace;
 }
 
 function straight(atNs: number) {
   return straightRun(atNs).digestText;
 }
 
-function filled(keyframes: number, of = request): Timeline<OpenRun> {
-  const timeline = new Timeline(etcd, of, { keyframes, eventsApart: 1 });
+function filled(keyframes: number, of = request): Timeline {
+  const timeline = new Timeline(of, { keyframes, eventsApart: 1 });
   for (let steps = 0; timeline.refill(400 * nsPerMs); steps++) expect(steps).toBeLessThan(1000);
   return timeline;
 }
@@ -39,7 +40,7 @@ describe('seeking', () => {
     for (const [i, atNs] of times.entries()) {
       const { run, nowNs } = timeline.seek(atNs);
       expect(nowNs).toBe(atNs);
-      expect(run.cluster.world.trace.digestText).toBe(straight(atNs));
+      expect(run.trace.digestText).toBe(straight(atNs));
       // Not every time is there time to refill.
       if (i % 2 === 0) timeline.refill();
     }
@@ -60,7 +61,7 @@ describe('seeking', () => {
     const run = openRun(request);
     const counts = [...placesNs, 3000 * nsPerMs].map((atNs) => {
       run.runUntil(atNs);
-      return run.cluster.world.trace.length;
+      return run.trace.length;
     });
     const events = counts.at(-1) ?? 0;
     const gaps = counts.slice(1, -1).map((count, i) => count - (counts[i] ?? 0));
@@ -78,7 +79,7 @@ describe('seeking', () => {
     expect(read).toBeGreaterThan(10);
     const events = trace.length + 2 * read;
     const placesOf = (eventsApart: number): number => {
-      const timeline = new Timeline(etcd, request, { keyframes: 6, eventsApart });
+      const timeline = new Timeline(request, { keyframes: 6, eventsApart });
       while (timeline.placesNs.length === 0) timeline.refill(3000 * nsPerMs);
       return timeline.placesNs.length;
     };
@@ -97,7 +98,7 @@ describe('seeking', () => {
         if (calls % 2 === 0) ms += calls > 2 * 768 ? 10 : 0.1;
         return ms;
       };
-      const timeline = new Timeline(etcd, request, { clock, msApart: 200, megabytes });
+      const timeline = new Timeline(request, { clock, msApart: 200, megabytes });
       while (timeline.placesNs.length === 0) timeline.refill(3000 * nsPerMs);
       return timeline.placesNs;
     };
@@ -111,7 +112,7 @@ describe('seeking', () => {
   it('has one copy of what the worlds have in common, which no fork writes into', () => {
     const stored = withStoredFaults(request);
     const timeline = filled(5, stored);
-    const written = (atNs: number) => timeline.seek(atNs).run.cluster;
+    const written = (atNs: number) => clusterOf(timeline.seek(atNs).run);
     const late = written(2900 * nsPerMs);
     const early = written(1000 * nsPerMs);
     expect(early.world.trace.kinds).toBe(late.world.trace.kinds);
@@ -128,7 +129,7 @@ describe('seeking', () => {
   });
 
   it('goes on from the last world when that is nearer, and needs no keyframe for it', () => {
-    const timeline = new Timeline(etcd, request, { keyframes: 4 });
+    const timeline = new Timeline(request, { keyframes: 4 });
     const before = timeline.worlds;
     expect(timeline.seek(1000 * nsPerMs).ranNs).toBe(1000 * nsPerMs);
     expect(timeline.seek(1050 * nsPerMs).ranNs).toBe(50 * nsPerMs);
@@ -146,7 +147,7 @@ describe('seeking', () => {
     const timeline = filled(6, broken);
     const { nowNs, run } = timeline.seek(59_000 * nsPerMs);
     expect(nowNs).toBeLessThan(40_000 * nsPerMs);
-    expect(run.cluster.violations.length).toBeGreaterThan(0);
+    expect(clusterOf(run).violations.length).toBeGreaterThan(0);
     expect(timeline.placesNs).toHaveLength(6);
     expect(Math.max(...timeline.placesNs)).toBeLessThan(nowNs);
   });
@@ -158,7 +159,7 @@ describe('a fork', () => {
 
   it.each(rests)('without a change is the run itself (%s)', (rest) => {
     for (const of of [request, asList]) {
-      const file = forkRun(etcd, of, recorded, { atNs, rest, interventions: [] });
+      const file = forkRun(of, recorded, { atNs, rest, interventions: [] });
       expect(file.info.digest).toBe(whole.info.digest);
       expect(file.info.interventions).toEqual(recorded);
     }
@@ -169,7 +170,7 @@ describe('a fork', () => {
   it.each([...rests, 'nothing'] as const)(
     'begins as the run did, differs after, and replays (%s)',
     (rest) => {
-      const file = forkRun(etcd, request, recorded, { atNs, rest, interventions: [change] });
+      const file = forkRun(request, recorded, { atNs, rest, interventions: [change] });
       expect(file.info.interventions).toContainEqual(change);
       expect(file.info.interventions.filter((each) => each.atNs < atNs)).toEqual(
         recorded.filter((each) => each.atNs < atNs),
@@ -191,7 +192,7 @@ describe('a fork', () => {
       };
       const list = forkedList(recorded, fork);
       const digest = runScenario({ ...request, interventions: list }).info.digest;
-      expect(forkRun(etcd, request, recorded, fork).info.digest).toBe(digest);
+      expect(forkRun(request, recorded, fork).info.digest).toBe(digest);
       for (const of of [request, asList]) {
         const timeline = filled(3, of);
         expect(timeline.fork(fork, recorded).close().info.digest).toBe(digest);
@@ -199,7 +200,7 @@ describe('a fork', () => {
         expect(
           timeline.fork({ ...fork, interventions: [], rest: 'recorded' }, recorded).close().info.digest,
         ).toBe(whole.info.digest);
-        expect(timeline.seek(atNs).run.cluster.world.trace.digestText).toBe(straight(atNs));
+        expect(timeline.seek(atNs).run.trace.digestText).toBe(straight(atNs));
       }
     }
   });
@@ -207,15 +208,13 @@ describe('a fork', () => {
   it('does not change the past, and knows whose faults a list has', () => {
     const early = { ...change, atNs: atNs - 1 };
     const fork = { atNs, rest: 'recorded', interventions: [early] } as const;
-    expect(() => forkRun(etcd, request, recorded, fork)).toThrow(ForkError);
+    expect(() => forkRun(request, recorded, fork)).toThrow(ForkError);
     expect(() => forkedList(recorded, fork)).toThrow('changes nothing before its own time');
     const others = recorded.slice(1);
     const live = { atNs: 2900 * nsPerMs, rest: 'nemesis', interventions: [] } as const;
     expect(recorded[0]?.atNs).toBeLessThan(live.atNs);
-    expect(() => forkRun(etcd, request, others, live)).toThrow('not those of its scenario');
+    expect(() => forkRun(request, others, live)).toThrow('not those of its scenario');
     const late = { atNs: 3001 * nsPerMs, rest: 'nothing', interventions: [] } as const;
-    expect(() => forkRun(etcd, request, recorded, late)).toThrow(
-      'expected a time until the load ends at 3 s',
-    );
+    expect(() => forkRun(request, recorded, late)).toThrow('expected a time until the load ends at 3 s');
   });
 });

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { crc32c, crc32cOfZeros, readUint64, writeUint64 } from '../../../core/base/bytes.ts';
+import { readUint64, writeUint64 } from '../../../core/base/bytes.ts';
+import { crc32c, crc32cOfZeros } from '../../../core/base/crc32c.ts';
 import { readDatabase } from '../../../core/storage/backend/database.ts';
 import {
   BackendError,

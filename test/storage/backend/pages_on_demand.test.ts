@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { crc32c } from '../../../core/base/bytes.ts';
+import { crc32c } from '../../../core/base/crc32c.ts';
 import { type BytesOnDemand, bytesOf } from '../../../core/ports.ts';
 import { runs } from '../../runs.ts';
 import { bytes, numbered, path, StorageBench, text } from './support.ts';

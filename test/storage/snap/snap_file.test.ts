@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { crc32c } from '../../../core/base/bytes.ts';
+import { crc32c } from '../../../core/base/crc32c.ts';
 import { nodeId, NodeIdTable } from '../../../core/base/ids.ts';
 import { emptyConfState } from '../../../core/raft/entry.ts';
 import { encodeSnapshot } from '../../../core/raft/wire.ts';

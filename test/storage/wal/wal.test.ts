@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { crc32c } from '../../../core/base/bytes.ts';
+import { crc32c } from '../../../core/base/crc32c.ts';
 import { emptyHardState } from '../../../core/raft/entry.ts';
 import {
   formatSegmentName,

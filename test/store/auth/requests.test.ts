@@ -33,7 +33,7 @@ describe('who may ask for what', () => {
     expect(checkAuth(made.auth, null, bare(kind), () => [])).toBe(null);
   });
 
-  it('users and roles: their own', () => {
+  it('auth/linearizability: their own', () => {
     const made = bench();
     const check = (request: ClientRequest): string | null =>
       checkAuth(made.auth, made.as('ann'), request, () => []);

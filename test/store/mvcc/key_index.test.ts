@@ -9,7 +9,7 @@ import {
   keeps,
   type KeyIndex,
   newKeyIndex,
-} from '../../../core/store/mvcc/state.ts';
+} from '../../../core/store/mvcc/key_index.ts';
 
 const at = (main: number, sub = 0): { main: number; sub: number } => ({ main, sub });
 

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { type KeyValue, noLease } from '../../../core/store/mvcc/revision.ts';
-import { addPut, newKeyIndex, PairCache } from '../../../core/store/mvcc/state.ts';
+import { PairCache } from '../../../core/store/mvcc/state.ts';
+import { addPut, newKeyIndex } from '../../../core/store/mvcc/key_index.ts';
 import { everything, put, StoreBench, text } from './support.ts';
 
 /** A pair that takes 200 bytes. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { type ByteString, fromText } from '../../../core/base/bytes.ts';
 import { keyRange, rangeCovers } from '../../../core/store/mvcc/revision.ts';
-import { addPut, addTombstone, TreeIndex } from '../../../core/store/mvcc/state.ts';
+import { addPut, addTombstone, TreeIndex } from '../../../core/store/mvcc/key_index.ts';
 
 function visited(index: TreeIndex, low: string, end: string, atRevision: number, most = 99): string {
   const seen: string[] = [];

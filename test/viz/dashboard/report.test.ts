@@ -2,11 +2,12 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { readResults } from '../../../cli/swarm_results.ts';
+import { readResults } from '../../../sim/api/swarm_results.ts';
 import { isResults, sourceOf } from '../../../viz/model/run_source.ts';
-import { translated } from '../../../viz/model/text.ts';
+import { translatedMessage } from '../../../viz/model/text.ts';
 import { failedRunAddress, spanText } from '../../../viz/page/dashboard.ts';
-import { parsedResults, swarmReport } from '../../../viz/worker/swarm_report.ts';
+import { parsedResults } from '../../../sim/search/swarm_results.ts';
+import { swarmReport } from '../../../viz/worker/swarm_report.ts';
 import { inChinese } from '../languages.ts';
 import { resultsText } from './results.ts';
 
@@ -26,7 +27,7 @@ describe('the report of a swarm', () => {
   });
 
   it('says in Chinese why it is red', () => {
-    expect(inChinese(() => report.red.map(translated))).toEqual([
+    expect(inChinese(() => report.red.map(translatedMessage))).toEqual([
       '4 次运行中有 3 次失败',
       '“leader-isolated”在 3 次运行中从未达到这个目标：“it never did”',
     ]);
@@ -56,18 +57,15 @@ describe('the report of a swarm', () => {
 
   it.each([
     ['', 'r.jsonl: expected the results of `detcd swarm`, found none'],
-    ['{"kind":"run"}\n', 'r.jsonl: line 1: expected a line of `detcd swarm`, found something else'],
-    [
-      `${resultsText([])}nonsense\n`,
-      'r.jsonl: line 2: expected a line of `detcd swarm`, found something else',
-    ],
+    ['{"kind":"run"}\n', 'r.jsonl: line 1: expected kind to be "detcd swarm", found "run"'],
+    [`${resultsText([])}nonsense\n`, 'r.jsonl: line 2: expected a line of `detcd swarm`, found no JSON'],
     [
       `${resultsText([])}{"kind":"run","scenario":7}\n`,
-      'r.jsonl: line 2: expected a line of `detcd swarm`, found something else',
+      'r.jsonl: line 2: expected scenario to be a string, found 7',
     ],
     [
-      resultsText([]).replace('"version":1', '"version":9'),
-      'r.jsonl: expected results of version 1, found version 9',
+      resultsText([]).replace('"version":2', '"version":9'),
+      'r.jsonl: expected results of version 2, found version 9',
     ],
   ])('says what is wrong with a file', (text, sentence) => {
     expect(() => parsedResults('r.jsonl', text)).toThrow(sentence);

@@ -1,9 +1,10 @@
-import type { SessionLine } from '../../../cli/swarm_results.ts';
+import type { SessionLine } from '../../../sim/search/swarm_results.ts';
 import type { SwarmResult } from '../../../sim/search/swarm.ts';
+import { verbatim } from '../../../sim/base/message.ts';
 
 export const session: SessionLine = {
   kind: 'detcd swarm',
-  version: 1,
+  version: 2,
   build: '0.1.0',
   bugs: [],
   sources: {},
@@ -38,10 +39,12 @@ export function result(change: Partial<SwarmResult>): SwarmResult {
 }
 
 const failure = {
-  check: 'linearizability',
-  signature: 'linearizability: get N',
-  sentence: 'get(x) is stale',
-  lines: ['a reason'],
+  id: 'history/linearizability',
+  signature: 'history/linearizability: get N',
+  ...verbatim('get(x) is stale'),
+  details: ['a reason'].map(verbatim),
+  operations: [],
+  evidence: [],
   atNs: 5,
 };
 
@@ -52,13 +55,13 @@ export const results: readonly SwarmResult[] = [
   result({
     seed: '3',
     passed: false,
-    failures: [{ ...failure, sentence: 'get(y) is stale' }],
+    failures: [{ ...failure, ...verbatim('get(y) is stale') }],
     bugs: ['local-reads'],
   }),
   result({
     scenario: 'my-own',
     passed: false,
-    failures: [{ ...failure, check: 'state machine safety', signature: 'state machine safety: n' }],
+    failures: [{ ...failure, id: 'raft/state-machine-safety', signature: 'raft/state-machine-safety: n' }],
   }),
   result({ scenario: 'power-failure', canary: true, passed: false, bugs: ['respond-before-fsync'] }),
 ];

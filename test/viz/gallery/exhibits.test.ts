@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { plantedBugs } from '../../../scenarios/bugs/registry.ts';
 import { findScenario } from '../../../scenarios/catalogue.ts';
 import { linkWords, sourceOf } from '../../../viz/model/run_source.ts';
-import { translated } from '../../../viz/model/text.ts';
+import { translatedMessage } from '../../../viz/model/text.ts';
 import { exhibitAddress, families, familyOf, retold } from '../../../viz/page/gallery.ts';
 import { galleryForPage } from '../../../viz/worker/requests.ts';
 import { inChinese } from '../languages.ts';
@@ -31,20 +31,22 @@ describe('the gallery', () => {
     const texts = inChinese(() =>
       exhibits
         .map(retold)
-        .flatMap(({ title, cause, guarantee, check, missed, lesson, chance, script }) => [
+        .flatMap(({ title, cause, guarantee, missed, lesson, chance, script }) => [
           title,
           cause,
           guarantee,
-          translated(check),
           missed,
           lesson,
-          ...(chance === null ? [] : [chance]),
+          ...(chance === null ? [] : [translatedMessage(chance)]),
           ...(script?.schedule ?? []),
         ]),
     );
     expect(ignoredTranslations(texts)).toEqual([]);
-    const hunted = inChinese(() => exhibits.map((exhibit) => retold(exhibit).chance).join());
-    for (const text of [hunted, inChinese(() => translated(totals))]) expect(text).toMatch(/\p{Script=Han}/u);
+    const hunted = inChinese(() =>
+      exhibits.map((exhibit) => translatedMessage(exhibit.chance ?? undefined)).join(),
+    );
+    for (const text of [hunted, inChinese(() => translatedMessage(totals))])
+      expect(text).toMatch(/\p{Script=Han}/u);
   });
 
   it('survives being sent by a worker', () => {

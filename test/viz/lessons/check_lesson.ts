@@ -10,10 +10,9 @@ import {
   type Words,
 } from '../../../viz/lessons/lesson.ts';
 import { liveStart } from '../../../viz/live/live_start.ts';
-import { hasEnglish } from '../../../viz/model/translator.ts';
 import { newsAt, restNs } from '../../../viz/panels/stage.ts';
 import { LiveSession } from '../../../viz/worker/live_session.ts';
-import { inChinese } from '../languages.ts';
+import { hasEnglish, inChinese } from '../languages.ts';
 import { madeRuns } from './made_runs.ts';
 import { general, type Sentences, sentences } from './sentences.ts';
 import { Witness } from './witness.ts';

@@ -11,12 +11,11 @@ import { snapshotInstall } from '../../../viz/lessons/members.ts';
 import { watchResume } from '../../../viz/lessons/watches.ts';
 import { translated } from '../../../viz/model/text.ts';
 import { newsAt } from '../../../viz/panels/stage.ts';
-import { inChinese } from '../languages.ts';
+import { hasEnglish, inChinese } from '../languages.ts';
 import { otherSystems } from '../../../viz/lessons/other_systems.ts';
 import { checkEnd, checkLesson } from './check_lesson.ts';
 import { madeRuns } from './made_runs.ts';
 import { patternOf, tradeWords } from './trade_words.ts';
-import { hasEnglish } from '../../../viz/model/translator.ts';
 
 /** Those whose runs are short; the others are in the long test. */
 const short = [...fromZero, election, replication, splitVote, watchResume, leaseExpiry];
@@ -69,7 +68,7 @@ describe('lessons', () => {
   it('on snapshots has numbers that fit each other and its scenario', () => {
     checkLesson(snapshotInstall);
     expect(findScenario('lesson-snapshot')).toMatchObject({
-      member: { snapshotCount: 20, catchUpEntries: 5 },
+      machines: { etcd: { options: { snapshotCount: 20, catchUpEntries: 5 } } },
     });
     expect(told(snapshotInstall)).toMatch(
       /entry 42\..*more than 20 .* at 63: the entries up to 58 are gone.*begins at 80\./,

@@ -1,6 +1,6 @@
 import { isBugId } from '../../../core/bugs.ts';
 import { findScenario } from '../../../scenarios/catalogue.ts';
-import { runScenario } from '../../../scenarios/any_run.ts';
+import { runScenario } from '../../../sim/run/run.ts';
 import type { Lesson } from '../../../viz/lessons/lesson.ts';
 import { modelOf } from '../page_model.ts';
 import type { RunModel } from '../../../viz/model/run_model.ts';

@@ -6,8 +6,8 @@
  * counts above zero. How events are asked for: witness.ts.
  */
 import { findScenario } from '../../../scenarios/catalogue.ts';
-import { inSeconds } from '../../../sim/trace/moment_text.ts';
 import type { Witness } from './witness.ts';
+import { isEtcdService } from '../../../sim/services/etcd/service.ts';
 
 type Condition = boolean | number;
 type Check = (w: Witness, ...values: string[]) => Condition | readonly Condition[];
@@ -20,8 +20,8 @@ const within = (value: number, low: number, high: number): boolean => low <= val
 const kinds = (all: readonly unknown[]): number => new Set(all).size;
 const passed = (w: Witness): boolean => w.run.info.verdict.passed;
 const settings = (w: Witness): Readonly<Record<string, unknown>> => {
-  const scenario = findScenario(w.run.info.scenario) ?? {};
-  return 'member' in scenario ? { ...(scenario.member as object) } : {};
+  const services = Object.values(findScenario(w.run.info.scenario)?.machines ?? {});
+  return { ...services.find(isEtcdService)?.options };
 };
 const hasBug = (w: Witness, bug: string): boolean => JSON.stringify(w.run.info.options).includes(`"${bug}"`);
 const isEtcd = (w: Witness): boolean =>
@@ -37,7 +37,7 @@ const isSameStory = (w: Witness, bug: string): Condition[] => {
 const agree: Sentences[] = [
   {
     'The circles n1 to n3 are computers, or *machines*.': (w) =>
-      w.run.members.map(({ name }) => name).join() === 'n1,n2,n3',
+      w.run.machines.map(({ name }) => name).join() === 'n1,n2,n3',
     'They keep one number, x.': (w) => w.during('invoke') === 0 && w.before('invoke', / x /) === 1,
     'The box c1 is a *client*: it uses them.': (w) => w.run.clients[0]?.name === 'c1',
     'It asks one machine to store, or *put*, x = 1.': (w) => [
@@ -665,7 +665,7 @@ const figure8: Sentences[] = [
       !w.having(oldEntry(w)).includes(w.leader()),
     'The checker: {}.': (w, sentence) =>
       w.run.info.verdict.violations.some(
-        (each) => each.sentence === sentence && sentence.includes(`entry ${oldEntry(w).index} of term 2`),
+        (each) => each.message === sentence && sentence.includes(`entry ${oldEntry(w).index} of term 2`),
       ),
   },
   {
@@ -840,7 +840,7 @@ const readIndex: Sentences[] = [
   },
   {
     'The checker says: {}.': (w, sentence) => [
-      w.run.operations.byId(w.arg(w.last('return', get), 'operation'))?.illegal === inSeconds(sentence),
+      w.run.operations.byId(w.arg(w.last('return', get), 'operation'))?.illegal?.message === sentence,
       /^get.* after put/.test(sentence),
     ],
     'Yes.': general,

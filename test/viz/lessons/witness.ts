@@ -30,7 +30,7 @@ export class Witness {
   constructor({ run, at, shown, runs }: lesson.Scene) {
     [this.run, this.at, this.shown, this.runs] = [run, at, shown, runs];
     this.end = run.trace.length - 1;
-    this.members = run.members.map(({ name }) => name);
+    this.members = run.machines.map(({ name }) => name);
   }
 
   /** Another run of the lesson, at the first such event. */
@@ -164,7 +164,7 @@ export class Witness {
     const last = this.all('intervene', /"(?:cut|heal)"/).findLast((each) => this.ms(each, event) >= 0);
     if (last === undefined || /"heal"|"only"/.test(this.text(last))) return '';
     const { from, to } = JSON.parse(this.text(last)) as Cut;
-    const isWhole = this.run.members.every(({ id }) => from.includes(id) || to.includes(id));
+    const isWhole = this.run.machines.every(({ id }) => from.includes(id) || to.includes(id));
     const names = (from.length < to.length ? from : to).map((lane) => lesson.nameOf(this.run, lane));
     return isWhole ? names.join(' ') : '';
   }

@@ -123,10 +123,10 @@ describe('bits to flip', () => {
     }
   });
 
-  it('are of the log unless told; of a file, or of anywhere', () => {
+  it('are in a folder, in a file, or anywhere', () => {
     const names = (place: Parameters<typeof drawBits>[1]) =>
       new Set(draws(place).map((drawn) => drawn?.file));
-    expect(names({})).toEqual(new Set(['member/wal/0.wal', 'member/wal/1.wal']));
+    expect(names({ under: 'member/wal' })).toEqual(new Set(['member/wal/0.wal', 'member/wal/1.wal']));
     expect(names({ under: '' })).toEqual(new Set(files.map(({ path }) => path)));
     expect(names({ file: 'member/wal/1.wal' })).toEqual(new Set(['member/wal/1.wal']));
     expect(names({ file: 'member' })).toEqual(new Set([undefined]));

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { crc32c } from '../../../core/base/bytes.ts';
+import { crc32c } from '../../../core/base/crc32c.ts';
 import { VirtualFile } from '../../../sim/world/disk/files.ts';
 import { RandomStream } from '../../../sim/world/random.ts';
 import { runs } from '../../runs.ts';

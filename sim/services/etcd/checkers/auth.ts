@@ -16,7 +16,13 @@ import {
   isAuthRequest,
   type SuccessResponse,
 } from '../../../../core/api/rpcs.ts';
-import { type ByteString, compareStrings, emptyByteString, fromText, toText } from '../../../../core/base/bytes.ts';
+import {
+  type ByteString,
+  compareStrings,
+  emptyByteString,
+  fromText,
+  toText,
+} from '../../../../core/base/bytes.ts';
 import { requestText } from './history/call_words.ts';
 import {
   type AuthInput,
@@ -29,7 +35,9 @@ import {
 } from './history/etcd_history.ts';
 import { judgeHistory } from '../../../checkers/linearizability/check.ts';
 import { impossible, type Model } from '../../../checkers/linearizability/model.ts';
-import type { Guarantee, HistoryCheck, HistoryViolation, TimeText } from '../../../checkers/linearizability/report.ts';
+import type { HistoryCheck, TimeText } from '../../../checkers/linearizability/report.ts';
+import { msg } from '../../../base/message.ts';
+import type { Property, Violation } from '../../../trace/violation.ts';
 
 /** Requests that are about users and roles themselves. */
 export function isAboutAuth(request: ClientRequest): request is AuthRequest | SignIn {
@@ -113,7 +121,12 @@ export const authModel: Model<AuthState, AuthInput, AuthOutput> = {
     return `${requestWords(request)}${who}${told}`;
   },
   describeState: ({ enabled, users }) =>
-    `auth is ${enabled ? 'on' : 'off'}, and there are the users ${[...users].map(([name, { roles }]) => `${toText(name)} (${roles.map(toText).join(', ')})`).join(', ')}`,
+    msg('state/auth', 'auth is {enabled}, and there are the users {users}', {
+      enabled: enabled ? 'on' : 'off',
+      users: [...users]
+        .map(([name, { roles }]) => `${toText(name)} (${roles.map(toText).join(', ')})`)
+        .join(', '),
+    }),
 };
 
 /** `role grant permission r1 READ a c` */
@@ -421,10 +434,10 @@ function isCovered(
 // --- the check
 
 export const authGuarantee = {
-  name: 'users and roles',
+  id: 'auth/linearizability',
   guarantee:
     'Everybody reads and writes what his roles allow at that moment, and nothing else; all answers about users, roles and permissions are those of one order of changes (etcd, role-based access control).',
-} as const satisfies Guarantee;
+} as const satisfies Property;
 
 /** If the whole history is too much to order, its first half is judged, and so on. */
 const halvingsMax = 6;
@@ -433,7 +446,7 @@ const stepsMax = 50_000;
 export function checkAuth(
   history: readonly AuthOperation[],
   time: TimeText | undefined,
-): { readonly checks: readonly HistoryCheck[]; readonly violations: readonly HistoryViolation[] } {
+): { readonly checks: readonly HistoryCheck[]; readonly violations: readonly Violation[] } {
   const options = { stepsMax, guarantee: authGuarantee, ...(time === undefined ? {} : { time }) };
   for (let length = history.length, halvings = 0; ; length >>= 1, halvings++) {
     const part = firstOf(history, length);

@@ -9,7 +9,7 @@
 import { authGuarantee, checkAuth } from './auth.ts';
 import { type EtcdHistory, onFastestClock } from './history/etcd_history.ts';
 import { checkLeases, leaseGuarantees } from './leases.ts';
-import type { Guarantee, HistoryCheck, TimeText } from '../../../checkers/linearizability/report.ts';
+import type { HistoryCheck, TimeText } from '../../../checkers/linearizability/report.ts';
 import type { Changes } from './store/changes.ts';
 import {
   checkPacked,
@@ -20,10 +20,13 @@ import {
 } from './store/check.ts';
 import type { PackedHistory } from './store/packed_history.ts';
 import { checkWatches, watchGuarantees } from './watches.ts';
+import type { StructuredMessage } from '../../../base/message.ts';
+import { createViolation, type Property, type Violation } from '../../../trace/violation.ts';
+import { summaryOf } from '../../../checkers/history/messages.ts';
 
 interface HistoryChecker {
   /** By the names under which its violations refer to them. */
-  readonly guarantees: Readonly<Record<string, Guarantee>>;
+  readonly guarantees: Readonly<Record<string, Property>>;
   /** Whether the history has anything in it that could break the promise. */
   readonly concerns: (history: EtcdHistory) => boolean;
   /** `changes`: of the order that the store's check found; null: there is none, or it is not known. */
@@ -35,17 +38,16 @@ interface HistoryChecker {
 }
 
 /** What every checker says of a violation. */
-interface Broken {
+interface Broken extends StructuredMessage {
   readonly guarantee: string;
-  readonly sentence: string;
-  readonly lines: readonly string[];
+  readonly details: readonly StructuredMessage[];
   readonly atNs: number;
   /** The one that is wrong first; none where it is not about single operations. */
   readonly operations?: readonly number[];
 }
 
 /** In the order of the report. */
-const historyCheckers: readonly HistoryChecker[] = [
+export const historyCheckers: readonly HistoryChecker[] = [
   {
     guarantees: { auth: authGuarantee },
     concerns: ({ auth = [] }) => auth.length > 0,
@@ -67,9 +69,7 @@ const historyCheckers: readonly HistoryChecker[] = [
   },
 ];
 
-export interface EtcdViolation extends Omit<Broken, 'guarantee' | 'operations'> {
-  readonly check: string;
-  readonly operations: readonly number[];
+export interface EtcdViolation extends Violation {
   /** The checker's own words, for programs. */
   readonly data: unknown;
 }
@@ -95,9 +95,9 @@ export function checkEtcd(history: EtcdHistory, options: StoreOptions, packed?: 
     const found = judge(history, changes, options.time);
     checks.push(...found.checks);
     for (const each of found.violations) {
-      const { guarantee, atNs, sentence, lines, operations = [] } = each;
-      const check = (guarantees[guarantee] as Guarantee).name;
-      violations.push({ check, atNs, sentence, lines, operations, data: each });
+      const { guarantee, atNs, details, operations = [] } = each;
+      const { id } = guarantees[guarantee] as Property;
+      violations.push({ ...createViolation(id, summaryOf(each), atNs, { details, operations }), data: each });
     }
   }
   return { store: store.verdict, checks, violations };
@@ -116,8 +116,13 @@ function areRenewalsOpen(history: EtcdHistory): boolean {
 
 function storeViolations({ violation }: StoreReport): EtcdViolation[] {
   if (violation === null) return [];
-  const { culprit, contradiction, atNs, sentence, lines } = violation;
+  const { culprit, contradiction, atNs, details } = violation;
   const others = contradiction.filter((id) => id !== culprit);
   const operations = culprit === null ? others : [culprit, ...others];
-  return [{ check: storeGuarantee.name, atNs, sentence, lines, operations, data: violation }];
+  return [
+    {
+      ...createViolation(storeGuarantee.id, summaryOf(violation), atNs, { details, operations }),
+      data: violation,
+    },
+  ];
 }

@@ -8,16 +8,12 @@
  */
 import type { EtcdHistory, EtcdOperation, LeaseId } from './history/etcd_history.ts';
 import { type Life, Limits, livesOf } from './store/lease_lives.ts';
-import {
-  countText,
-  type Guarantee,
-  type HistoryCheck,
-  milliseconds,
-  plural,
-  type TimeText,
-} from '../../../checkers/linearizability/report.ts';
+import { type HistoryCheck, type TimeText, virtualTime } from '../../../checkers/linearizability/report.ts';
 import { returnedBefore } from './store/slots.ts';
 import { StoreWords } from './store/words.ts';
+import { msg, type StructuredMessage, type PendingMessage } from '../../../base/message.ts';
+import type { Property } from '../../../trace/violation.ts';
+import { counted, groupedCount, indented } from '../../../checkers/history/messages.ts';
 
 interface LeaseOptions {
   /** How far a member's clock may be off over the life of a lease, in nanoseconds. */
@@ -33,11 +29,10 @@ interface LeaseOptions {
   readonly time?: TimeText;
 }
 
-interface LeaseViolation {
+interface LeaseViolation extends StructuredMessage {
   readonly guarantee: LeaseGuarantee;
   readonly lease: string;
-  readonly sentence: string;
-  readonly lines: readonly string[];
+  readonly details: readonly StructuredMessage[];
   readonly atNs: number;
   readonly operations: readonly number[];
 }
@@ -54,7 +49,7 @@ const million = 1_000_000;
  * operation returned at r must be gone by r + ttl + error + grace.
  */
 export function checkLeases(history: Pick<EtcdHistory, 'operations'>, options: LeaseOptions): LeaseReport {
-  const { clockErrorNs = 0, graceNs = Infinity, fastPpm = 0, slowPpm = 0, time = milliseconds } = options;
+  const { clockErrorNs = 0, graceNs = Infinity, fastPpm = 0, slowPpm = 0, time = virtualTime } = options;
   const lives = livesOf(history.operations);
   const words = new StoreWords(time);
   const violations: LeaseViolation[] = [];
@@ -73,8 +68,11 @@ export function checkLeases(history: Pick<EtcdHistory, 'operations'>, options: L
       status: broken > 0 ? 'violated' : 'passed',
       detail:
         guarantee === 'notImmortal' && graceNs === Infinity
-          ? `${plural(lives.size, 'lease')}, for ${countText(limits.judged)} of which answers prove when it had to be gone`
-          : plural(lives.size, 'lease'),
+          ? msg('lease/checked', '{leases}, for {bounded} of which answers prove when it had to be gone', {
+              leases: counted(lives.size, 'lease'),
+              bounded: groupedCount(limits.judged),
+            })
+          : counted(lives.size, 'lease'),
     };
   });
   return { checks, violations };
@@ -95,13 +93,18 @@ function early(
       const until = operation.callNs + leastNs(forNs);
       if (returned >= until) continue;
       const isGrant = operation.input.kind === 'lease_grant';
-      return violation(
-        isGrant ? 'notEarly' : 'renewed',
-        lease,
-        found,
-        operation,
-        words,
-        `found lease ${lease} gone at ${words.time(returned)} at the latest, but ${words.name(operation)} held it until ${words.time(until)}`,
+      return violation(isGrant ? 'notEarly' : 'renewed', lease, found, operation, words, (context) =>
+        msg(
+          'lease/expired-early',
+          '{operation} found lease {lease} gone at {time} at the latest, but {holder} held it until {deadline}',
+          {
+            ...context,
+            lease: String(lease),
+            time: words.time(returned),
+            holder: words.name(operation),
+            deadline: words.time(until),
+          },
+        ),
       );
     }
   }
@@ -126,13 +129,17 @@ function immortal(
     // A renewal without an answer may come at any time after its call.
     if (maybeRenewed.some(({ callNs }) => callNs <= (found.returnNs ?? Infinity))) continue;
     if (found.callNs <= until + slackNs) continue;
-    return violation(
-      'notImmortal',
-      lease,
-      found,
-      last,
-      words,
-      `found lease ${lease} alive at ${words.time(found.callNs)}, but nothing held it after ${words.time(until + slackNs)}`,
+    return violation('notImmortal', lease, found, last, words, (context) =>
+      msg(
+        'lease/outlived-grace',
+        '{operation} found lease {lease} alive at {time}, but nothing held it after {deadline}',
+        {
+          ...context,
+          lease: String(lease),
+          time: words.time(found.callNs),
+          deadline: words.time(until + slackNs),
+        },
+      ),
     );
   }
   return null;
@@ -144,7 +151,19 @@ function outlived(life: Life, limits: Limits, words: StoreWords): LeaseViolation
   if (found === null) return null;
   const { lease } = life;
   const { operation, held, dueNs, term, workedNs } = found;
-  const text = `found lease ${lease} alive at ${words.time(operation.callNs)}; nothing held it after ${words.time(dueNs)}, and the leader of term ${term} was at work for ${words.time(workedNs)} since`;
+  const text: PendingMessage<'operation'> = (context) =>
+    msg(
+      'lease/outlived-deadline',
+      '{operation} found lease {lease} alive at {time}; nothing held it after {deadline}, and the leader of term {term} was at work for {duration} since',
+      {
+        ...context,
+        lease: String(lease),
+        time: words.time(operation.callNs),
+        deadline: words.time(dueNs),
+        term,
+        duration: words.time(workedNs),
+      },
+    );
   return violation('notImmortal', lease, operation, held, words, text);
 }
 
@@ -154,13 +173,13 @@ function violation(
   found: EtcdOperation,
   held: EtcdOperation,
   words: StoreWords,
-  text: string,
+  text: PendingMessage<'operation'>,
 ): LeaseViolation {
   return {
     guarantee,
     lease: String(lease),
-    sentence: `${words.name(found)} ${text}`,
-    lines: [`  ${words.line(held)}`, `  ${words.line(found)}`],
+    ...text({ operation: words.name(found) }),
+    details: [indented(words.line(held)), indented(words.line(found))],
     atNs: found.returnNs ?? found.callNs,
     operations: [held.id, found.id],
   };
@@ -169,19 +188,19 @@ function violation(
 /** What etcd promises of leases, under a declared bound on how far apart clocks can run (etcd: Lease API). */
 export const leaseGuarantees = {
   notEarly: {
-    name: 'lease: no early expiry',
+    id: 'lease/no-early-expiry',
     guarantee:
       'A lease does not run out before its time to live has passed since it was granted or renewed, but for the declared clock error.',
   },
   notImmortal: {
-    name: 'lease: no immortal lease',
+    id: 'lease/eventual-expiry',
     guarantee:
       'A lease that nobody renews runs out and its keys go, within its time to live, the clock error and the grace for elections.',
   },
   renewed: {
-    name: 'lease: a renewal holds',
+    id: 'lease/renewal-holds',
     guarantee: 'After a renewal that was answered with a time to live the lease exists for that time.',
   },
-} as const satisfies Record<string, Guarantee>;
+} as const satisfies Record<string, Property>;
 
 type LeaseGuarantee = keyof typeof leaseGuarantees;

@@ -7,26 +7,27 @@
  * Weaker than linearizability: what other clients saw does not count.
  */
 import { type EtcdOperation, isLocalRead, revisionOf } from './history/etcd_history.ts';
-import { type HistoryCheck, milliseconds, plural, type TimeText } from '../../../checkers/linearizability/report.ts';
+import { type HistoryCheck, type TimeText, virtualTime } from '../../../checkers/linearizability/report.ts';
 import { hasWritten } from './store/columns.ts';
 import { StoreWords } from './store/words.ts';
+import { msg, type StructuredMessage } from '../../../base/message.ts';
+import { counted } from '../../../checkers/history/messages.ts';
 
 export const sessionGuarantees = {
   monotonicReads: {
-    name: 'sessions: monotonic reads',
+    id: 'session/monotonic-reads',
     guarantee: 'The revisions that a client is answered at never go back.',
   },
   readYourWrites: {
-    name: 'sessions: read your writes',
+    id: 'session/read-your-writes',
     guarantee: 'A client is never answered from a revision before its own acknowledged writes.',
   },
 } as const;
 
 export type SessionGuarantee = keyof typeof sessionGuarantees;
 
-export interface SessionViolation {
+export interface SessionViolation extends StructuredMessage {
   readonly guarantee: SessionGuarantee;
-  readonly sentence: string;
   readonly operations: readonly number[];
 }
 
@@ -46,7 +47,7 @@ export function checkSessions(
   const {
     isPromised = ({ input }) => !isLocalRead(input),
     sessionOf = ({ client, process }) => client ?? `client ${process}`,
-    time = milliseconds,
+    time = virtualTime,
   } = options;
   const words = new StoreWords(time);
   const last = new Map<string, Session>();
@@ -67,14 +68,23 @@ export function checkSessions(
       ['monotonicReads', session.read],
     ] as const) {
       if (before === null || answeredAt(before) <= revision) continue;
-      const sentence = `${words.name(operation)} was answered at revision ${revision}, after ${words.name(before)} at revision ${answeredAt(before)} in the same session`;
-      violations.push({ guarantee, sentence, operations: [before.id, operation.id] });
+      const summary = msg(
+        'history/session-regressed',
+        '{operation} was answered at revision {revision}, after {earlier} at revision {earlierRevision} in the same session',
+        {
+          operation: words.name(operation),
+          revision,
+          earlier: words.name(before),
+          earlierRevision: answeredAt(before),
+        },
+      );
+      violations.push({ guarantee, ...summary, operations: [before.id, operation.id] });
       break;
     }
   }
   const checks = (Object.keys(sessionGuarantees) as SessionGuarantee[]).map((guarantee): HistoryCheck => {
     const broken = violations.some((each) => each.guarantee === guarantee);
-    const detail = plural(last.size, 'session');
+    const detail = counted(last.size, 'session');
     return { ...sessionGuarantees[guarantee], status: broken ? 'violated' : 'passed', detail };
   });
   return { checks, violations };

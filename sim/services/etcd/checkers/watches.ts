@@ -26,15 +26,16 @@ import {
   type WatchResponse,
   watchResponseKind,
 } from './history/etcd_history.ts';
-import {
-  countText,
-  type Guarantee,
-  type HistoryCheck,
-  milliseconds,
-  plural,
-  type TimeText,
-} from '../../../checkers/linearizability/report.ts';
+import { type HistoryCheck, type TimeText, virtualTime } from '../../../checkers/linearizability/report.ts';
 import type { Changes } from './store/changes.ts';
+import {
+  msg,
+  type StructuredMessage,
+  type MessageField,
+  type PendingMessage,
+} from '../../../base/message.ts';
+import type { Property } from '../../../trace/violation.ts';
+import { counted, groupedCount, indented } from '../../../checkers/history/messages.ts';
 
 interface WatchReport {
   readonly verdict: 'passed' | 'violation' | 'unknown';
@@ -53,7 +54,7 @@ const needChanges: readonly WatchGuarantee[] = ['resumable', 'reliable', 'isCrea
 export function checkWatches(
   { watches, operations }: Pick<EtcdHistory, 'watches' | 'operations'>,
   changes: Changes | null,
-  time: TimeText = milliseconds,
+  time: TimeText = virtualTime,
 ): WatchReport {
   let compacted = 0;
   for (const { input, outcome } of operations) {
@@ -70,7 +71,10 @@ export function checkWatches(
   }
   const undecided = changes === null && watches.length > 0;
   const verdict = violations.length > 0 ? 'violation' : undecided ? 'unknown' : 'passed';
-  const detail = `${plural(events, 'event')} of ${countWatches(watches)}`;
+  const detail = msg('watch/events', '{events} of {watches}', {
+    events: counted(events, 'event'),
+    watches: countWatches(watches),
+  });
   const checks = (Object.keys(watchGuarantees) as WatchGuarantee[]).map((guarantee): HistoryCheck => {
     const broken = violations.filter((each) => each.guarantee === guarantee).length;
     const unknown = undecided && needChanges.includes(guarantee);
@@ -80,68 +84,69 @@ export function checkWatches(
       status,
       detail:
         broken > 0
-          ? `${detail}; broken on ${countText(broken)}`
+          ? msg('watch/violations', '{detail}; broken on {broken}', { detail, broken: groupedCount(broken) })
           : unknown
-            ? 'the changes of the store are not known'
+            ? msg('watch/changes-unknown', 'the changes of the store are not known')
             : detail,
     };
   });
   return { verdict, checks, violations };
 }
 
-function countWatches(watches: readonly WatchRecord[]): string {
-  return watches.length === 1 ? '1 watch' : `${countText(watches.length)} watches`;
+function countWatches(watches: readonly WatchRecord[]): StructuredMessage {
+  return watches.length === 1
+    ? msg('watch/one', '1 watch')
+    : msg('watch/count', '{count} watches', { count: groupedCount(watches.length) });
 }
 
 /** What etcd promises its watchers (etcd: Watch API guarantees; what its robustness suite validates). */
 export const watchGuarantees = {
   filter: {
-    name: 'watch: filter',
+    id: 'watch/filter',
     guarantee: 'A watcher hears only of keys in its range, and of no kind of change that it filters out.',
   },
   notBefore: {
-    name: 'watch: nothing before the start',
+    id: 'watch/start-revision',
     guarantee: 'A watcher hears of no change before the revision it asked for.',
   },
-  ordered: { name: 'watch: ordered', guarantee: 'Events come in the order of their revisions.' },
-  unique: { name: 'watch: unique', guarantee: 'No event appears twice on a watch.' },
+  ordered: { id: 'watch/ordered', guarantee: 'Events come in the order of their revisions.' },
+  unique: { id: 'watch/unique', guarantee: 'No event appears twice on a watch.' },
   atomic: {
-    name: 'watch: atomic',
+    id: 'watch/atomic',
     guarantee: 'The events of one revision come in one response; a watcher never sees a part of a txn.',
   },
   bookmarkable: {
-    name: 'watch: bookmarkable',
+    id: 'watch/bookmarkable',
     guarantee:
       'After a progress notification at a revision no event up to it is left to come, and progress never goes back.',
   },
   resumable: {
-    name: 'watch: resumable',
+    id: 'watch/resumable',
     guarantee: 'The first event is the first change in the range from the requested revision on.',
   },
   reliable: {
-    name: 'watch: reliable',
+    id: 'watch/reliable',
     guarantee:
       'No event is lost: what a watcher hears is what the store did, without gaps and without inventions.',
   },
   isCreate: {
-    name: 'watch: isCreate',
+    id: 'watch/is-create',
     guarantee: 'An event says that it created its key if and only if the key did not exist before.',
   },
   prevKv: {
-    name: 'watch: prevKv',
+    id: 'watch/prev-kv',
     guarantee:
       'The previous pair in an event is the pair right before its revision; it is left out only once compacted.',
   },
-} as const satisfies Record<string, Guarantee>;
+} as const satisfies Record<string, Property>;
 
 export type WatchGuarantee = keyof typeof watchGuarantees;
 
 /** The first thing a watch heard that it must not have heard, or missed. */
-interface WatchViolation {
+interface WatchViolation extends StructuredMessage {
   readonly guarantee: WatchGuarantee;
   readonly watch: number;
-  readonly sentence: string;
-  readonly lines: readonly string[];
+  readonly details: readonly StructuredMessage[];
   readonly atNs: number;
   /** The revision in question. */
   readonly revision: number;
@@ -229,24 +234,40 @@ class WatchReader {
   private atEnd(): void {
     const due = this.due();
     if (due < 0 || this.changes?.revision[due] !== this.last || this.lastResponse?.fragment === true) return;
-    const what = `it heard of a part of revision ${this.last}, but not of ${this.words.changeText(due)}`;
+    const what: PendingMessage<'watch' | 'time'> = (context) =>
+      msg(
+        'watch/partial-revision',
+        '{watch}: it heard of a part of revision {revision}, but not of {change}, at {time}',
+        { ...context, revision: this.last, change: this.words.changeText(due) },
+      );
     this.fail('atomic', this.last, this.words.keyOf(due), what);
   }
 
-  private fail(guarantee: WatchGuarantee, revision: number, key: ByteString | null, what: string): void {
+  private fail(
+    guarantee: WatchGuarantee,
+    revision: number,
+    key: ByteString | null,
+    what: PendingMessage<'watch' | 'time'>,
+  ): void {
     const { watch, time } = this;
     const { range_end } = watch.request;
     const start = startRevisionOf(watch.request);
     const from = toText(this.from);
     const end = range_end === undefined || range_end === toTheEnd ? '' : toText(range_end);
     const range = this.single ? from : `${from}..${end}`;
-    const since = start > 0 ? ` from revision ${start}` : '';
-    const who = watch.client === undefined ? `watch ${watch.id}` : `watch ${watch.id} of ${watch.client}`;
+    const since = start > 0 ? msg('watch/from-revision', ' from revision {start}', { start }) : '';
+    const who =
+      watch.client === undefined
+        ? msg('watch/id', 'watch {id}', { id: watch.id })
+        : msg('watch/id-and-client', 'watch {id} of {client}', { id: watch.id, client: watch.client });
     this.violation ??= {
       guarantee,
       watch: watch.id,
-      sentence: `${who} on ${range}${since}: ${what}, at ${time(this.atNs)}`,
-      lines: this.words.context(this.watch, revision),
+      ...what({
+        watch: msg('watch/description', '{watch} on {range}{since}', { watch: who, range, since }),
+        time: time(this.atNs),
+      }),
+      details: this.words.context(this.watch, revision),
       atNs: this.atNs,
       revision,
       key: key === null ? null : toText(key),
@@ -257,11 +278,12 @@ class WatchReader {
 
   private onProgress({ header: { revision } }: WatchResponse): void {
     if (revision < this.progress) {
-      this.fail(
-        'bookmarkable',
-        revision,
-        null,
-        `progress went back from revision ${this.progress} to ${revision}`,
+      this.fail('bookmarkable', revision, null, (context) =>
+        msg(
+          'watch/progress-regressed',
+          '{watch}: progress went back from revision {progress} to {revision}, at {time}',
+          { ...context, progress: this.progress, revision },
+        ),
       );
     }
     this.progress = Math.max(this.progress, revision);
@@ -271,12 +293,16 @@ class WatchReader {
     const key = this.words.keyOf(due);
     const late = this.comesLater(missing, key);
     // What comes behind its progress is lost only for a client that resumes there; what never comes is lost for all.
-    const rest = late === null ? 'was not' : `came only at ${this.time(late.ns)}`;
-    this.fail(
-      late === null ? 'reliable' : 'bookmarkable',
-      missing,
-      key,
-      `progress was told at revision ${revision}, but ${this.words.changeText(due)} ${rest}`,
+    const rest =
+      late === null
+        ? msg('watch/never-delivered', 'was not')
+        : msg('watch/delivered-late', 'came only at {time}', { time: this.time(late.ns) });
+    this.fail(late === null ? 'reliable' : 'bookmarkable', missing, key, (context) =>
+      msg(
+        'watch/early-progress',
+        '{watch}: progress was told at revision {revision}, but {change} {outcome}, at {time}',
+        { ...context, revision, change: this.words.changeText(due), outcome: rest },
+      ),
     );
   }
 
@@ -290,18 +316,20 @@ class WatchReader {
     if (compactRevision === 0) return;
     const needed = Math.max(this.start, this.last + 1, this.progress + 1);
     if (needed >= compactRevision) {
-      this.fail(
-        'reliable',
-        compactRevision,
-        null,
-        `cancelled as compacted at revision ${compactRevision}, but it needed nothing below ${needed}`,
+      this.fail('reliable', compactRevision, null, (context) =>
+        msg(
+          'watch/needless-cancel',
+          '{watch}: cancelled as compacted at revision {compactRevision}, but it needed nothing below {needed}, at {time}',
+          { ...context, compactRevision, needed },
+        ),
       );
     } else if (compactRevision > this.compacted) {
-      this.fail(
-        'reliable',
-        compactRevision,
-        null,
-        `cancelled as compacted at revision ${compactRevision}, which nobody asked for`,
+      this.fail('reliable', compactRevision, null, (context) =>
+        msg(
+          'watch/unrequested-compaction',
+          '{watch}: cancelled as compacted at revision {compactRevision}, which nobody asked for, at {time}',
+          { ...context, compactRevision },
+        ),
       );
     }
   }
@@ -314,11 +342,12 @@ class WatchReader {
     }
     const { revision } = response.header;
     if (revision < this.last) {
-      this.fail(
-        'ordered',
-        this.last,
-        null,
-        `a response of revision ${revision} holds an event of revision ${this.last}`,
+      this.fail('ordered', this.last, null, (context) =>
+        msg(
+          'watch/event-after-header',
+          '{watch}: a response of revision {revision} holds an event of revision {eventRevision}, at {time}',
+          { ...context, revision, eventRevision: this.last },
+        ),
       );
     }
   }
@@ -326,55 +355,64 @@ class WatchReader {
   private onEvent(event: WatchEvent, response: WatchResponse): void {
     const { key, mod_revision: modRevision } = event.kv;
     if (!this.isWanted(key)) {
-      return this.fail(
-        'filter',
-        modRevision,
-        key,
-        `it heard of ${eventText(event)}, which is not in its range`,
+      return this.fail('filter', modRevision, key, (context) =>
+        msg('watch/outside-range', '{watch}: it heard of {event}, which is not in its range, at {time}', {
+          ...context,
+          event: eventText(event),
+        }),
       );
     }
     if (event.type === 'PUT' ? this.noPut : this.noDelete) {
-      return this.fail(
-        'filter',
-        modRevision,
-        key,
-        `it heard of ${eventText(event)}, which it had filtered out`,
+      return this.fail('filter', modRevision, key, (context) =>
+        msg('watch/filtered-event', '{watch}: it heard of {event}, which it had filtered out, at {time}', {
+          ...context,
+          event: eventText(event),
+        }),
       );
     }
     if (modRevision < this.start) {
-      return this.fail(
-        'notBefore',
-        modRevision,
-        key,
-        `it heard of ${eventText(event)}, before revision ${this.start}`,
+      return this.fail('notBefore', modRevision, key, (context) =>
+        msg('watch/before-start', '{watch}: it heard of {event}, before revision {start}, at {time}', {
+          ...context,
+          event: eventText(event),
+          start: this.start,
+        }),
       );
     }
     if (modRevision < this.last) {
-      return this.fail(
-        'ordered',
-        modRevision,
-        key,
-        `it heard of ${eventText(event)} after an event of revision ${this.last}`,
+      return this.fail('ordered', modRevision, key, (context) =>
+        msg(
+          'watch/out-of-order',
+          '{watch}: it heard of {event} after an event of revision {last}, at {time}',
+          { ...context, event: eventText(event), last: this.last },
+        ),
       );
     }
     if (modRevision <= this.progress) {
-      return this.fail(
-        'bookmarkable',
-        modRevision,
-        key,
-        `it heard of ${eventText(event)} after progress at revision ${this.progress}`,
+      return this.fail('bookmarkable', modRevision, key, (context) =>
+        msg(
+          'watch/event-after-progress',
+          '{watch}: it heard of {event} after progress at revision {progress}, at {time}',
+          { ...context, event: eventText(event), progress: this.progress },
+        ),
       );
     }
     const isNext = modRevision > this.last;
     if (!isNext && (key === this.lastKey || this.lastKeys.has(key))) {
-      return this.fail('unique', modRevision, key, `it heard of ${eventText(event)} twice`);
+      return this.fail('unique', modRevision, key, (context) =>
+        msg('watch/duplicate-event', '{watch}: it heard of {event} twice, at {time}', {
+          ...context,
+          event: eventText(event),
+        }),
+      );
     }
     if (!isNext && this.lastResponse !== response && this.lastResponse?.fragment !== true) {
-      return this.fail(
-        'atomic',
-        modRevision,
-        key,
-        `it heard of ${eventText(event)} in another response than of the rest of its revision`,
+      return this.fail('atomic', modRevision, key, (context) =>
+        msg(
+          'watch/split-revision',
+          '{watch}: it heard of {event} in another response than of the rest of its revision, at {time}',
+          { ...context, event: eventText(event) },
+        ),
       );
     }
     if (isNext) this.oneKey(key);
@@ -443,19 +481,20 @@ class WatchReader {
     const wanted: WatchGuarantee = this.heard ? 'reliable' : 'resumable';
     this.heard = true;
     if (due < 0)
-      return this.fail(
-        'reliable',
-        modRevision,
-        key,
-        `it heard of ${eventText(event)}, which the store never did`,
+      return this.fail('reliable', modRevision, key, (context) =>
+        msg('watch/phantom-event', '{watch}: it heard of {event}, which the store never did, at {time}', {
+          ...context,
+          event: eventText(event),
+        }),
       );
     const revision = changes.revision[due] as number;
     if (revision < modRevision) {
-      return this.fail(
-        wanted,
-        revision,
-        this.words.keyOf(due),
-        `it heard of ${eventText(event)}, but not of ${this.words.changeText(due)}`,
+      return this.fail(wanted, revision, this.words.keyOf(due), (context) =>
+        msg('watch/skipped-change', '{watch}: it heard of {event}, but not of {change}, at {time}', {
+          ...context,
+          event: eventText(event),
+          change: this.words.changeText(due),
+        }),
       );
     }
     const isPut = changes.create[due] !== 0;
@@ -464,12 +503,18 @@ class WatchReader {
       (event.type === 'PUT') === isPut &&
       (!isPut || value === changes.value[due]);
     if (revision > modRevision || !same) {
-      const instead = revision === modRevision ? `; the store's change is ${this.words.changeText(due)}` : '';
-      return this.fail(
-        'reliable',
-        modRevision,
-        key,
-        `it heard of ${eventText(event)}, which the store never did${instead}`,
+      const instead =
+        revision === modRevision
+          ? msg('watch/actual-change', "; the store's change is {change}", {
+              change: this.words.changeText(due),
+            })
+          : '';
+      return this.fail('reliable', modRevision, key, (context) =>
+        msg(
+          'watch/wrong-event',
+          '{watch}: it heard of {event}, which the store never did{instead}, at {time}',
+          { ...context, event: eventText(event), instead },
+        ),
       );
     }
     this.details(event, due, changes);
@@ -481,15 +526,21 @@ class WatchReader {
     const { key, mod_revision: modRevision, create_revision: createRevision, version, lease } = event.kv;
     const isPut = event.type === 'PUT';
     if (isPut && version !== undefined && version !== changes.version[due]) {
-      return this.fail(
-        'reliable',
-        modRevision,
-        key,
-        `${eventText(event)} came as version ${version}, but it is version ${changes.version[due]}`,
+      return this.fail('reliable', modRevision, key, (context) =>
+        msg(
+          'watch/wrong-version',
+          '{watch}: {event} came as version {version}, but it is version {expected}, at {time}',
+          { ...context, event: eventText(event), version, expected: changes.version[due] ?? null },
+        ),
       );
     }
     if (isPut && lease !== undefined && lease !== changes.lease[due]) {
-      const what = `${eventText(event)} came with lease ${lease}, but it has lease ${changes.lease[due]}`;
+      const what: PendingMessage<'watch' | 'time'> = (context) =>
+        msg(
+          'watch/wrong-lease',
+          '{watch}: {event} came with lease {lease}, but it has lease {expected}, at {time}',
+          { ...context, event: eventText(event), lease: String(lease), expected: String(changes.lease[due]) },
+        );
       return this.fail('reliable', modRevision, key, what);
     }
     const created = isPut && changes.create[due] === modRevision;
@@ -500,13 +551,19 @@ class WatchReader {
       (claimed !== created || (createRevision !== undefined && createRevision !== changes.create[due]))
     ) {
       const truth = created
-        ? 'the key did not exist before'
-        : `the key exists since revision ${changes.create[due]}`;
-      return this.fail(
-        'isCreate',
-        modRevision,
-        key,
-        `${eventText(event)} came as ${claimed ? 'creating its key' : 'changing a key'}, but ${truth}`,
+        ? msg('watch/key-was-new', 'the key did not exist before')
+        : msg('watch/key-existed', 'the key exists since revision {revision}', {
+            revision: changes.create[due] ?? null,
+          });
+      return this.fail('isCreate', modRevision, key, (context) =>
+        msg('watch/wrong-create-flag', '{watch}: {event} came as {claim}, but {actual}, at {time}', {
+          ...context,
+          event: eventText(event),
+          claim: claimed
+            ? msg('watch/creating', 'creating its key')
+            : msg('watch/changing', 'changing a key'),
+          actual: truth,
+        }),
       );
     }
     const shown = pairBefore(event, this.watch.request.prev_kv);
@@ -519,11 +576,12 @@ class WatchReader {
     if (shown === null) {
       // The store looks the pair up when it sends the event: by then it may be compacted.
       if (before < 0 || modRevision - 1 < this.compacted) return;
-      return this.fail(
-        'prevKv',
-        modRevision,
-        key,
-        `${eventText(event)} came without the pair before, ${this.words.changeText(before)}`,
+      return this.fail('prevKv', modRevision, key, (context) =>
+        msg('watch/missing-previous', '{watch}: {event} came without the pair before, {change}, at {time}', {
+          ...context,
+          event: eventText(event),
+          change: this.words.changeText(before),
+        }),
       );
     }
     const right =
@@ -534,12 +592,20 @@ class WatchReader {
       (shown.version === undefined || shown.version === changes.version[before]) &&
       (shown.create_revision === undefined || shown.create_revision === changes.create[before]);
     if (right) return;
-    const truth = before < 0 ? 'the key did not exist' : this.words.changeText(before);
-    this.fail(
-      'prevKv',
-      modRevision,
-      key,
-      `${eventText(event)} came with ${quoted(shown.value)} of revision ${shown.mod_revision ?? '?'} as the pair before, but that is ${truth}`,
+    const truth =
+      before < 0 ? msg('watch/no-previous', 'the key did not exist') : this.words.changeText(before);
+    this.fail('prevKv', modRevision, key, (context) =>
+      msg(
+        'watch/wrong-previous',
+        '{watch}: {event} came with {value} of revision {revision} as the pair before, but that is {actual}, at {time}',
+        {
+          ...context,
+          event: eventText(event),
+          value: quoted(shown.value),
+          revision: shown.mod_revision ?? '?',
+          actual: truth,
+        },
+      ),
     );
   }
 }
@@ -563,46 +629,57 @@ class WatchWords {
   }
 
   /** `put(x, "2") of revision 7` */
-  changeText(change: number): string {
+  changeText(change: number): MessageField {
     const { changes } = this;
     if (changes === null) return '';
     const key = toText(this.keyOf(change));
     const isDelete = changes.create[change] === 0;
     const what = isDelete ? `delete(${key})` : `put(${key}, ${quoted(changes.value[change] as ByteString)})`;
-    return `${what} of revision ${changes.revision[change]}`;
+    return msg('watch/change', '{change} of revision {revision}', {
+      change: what,
+      revision: changes.revision[change] ?? null,
+    });
   }
 
   /** What a watch heard around a revision, and what the store did there. */
-  context({ request, responses }: WatchRecord, revision: number): string[] {
+  context({ request, responses }: WatchRecord, revision: number): StructuredMessage[] {
     const near = (at: number): boolean => at >= revision - around && at <= revision + around;
-    const heard: string[] = [];
+    const heard: StructuredMessage[] = [];
     for (const { ns, response } of responses) {
       const upTo = response.header.revision;
       if (watchResponseKind(response) === 'progress' && near(upTo)) {
-        heard.push(`  progress at revision ${upTo}, at ${this.time(ns)}`);
+        heard.push(
+          msg('watch/progress-line', '  progress at revision {revision}, at {time}', {
+            revision: upTo,
+            time: this.time(ns),
+          }),
+        );
       }
       for (const event of response.events ?? []) {
-        if (near(event.kv.mod_revision)) heard.push(`  ${eventText(event)}, at ${this.time(ns)}`);
+        if (near(event.kv.mod_revision))
+          heard.push(
+            msg('watch/event-line', '  {event}, at {time}', { event: eventText(event), time: this.time(ns) }),
+          );
       }
     }
     const { changes } = this;
-    const did: string[] = [];
+    const did: StructuredMessage[] = [];
     if (changes !== null) {
       const end = changes.firstFrom(revision + around + 1);
       for (let at = changes.firstFrom(revision - around); at < end; at++) {
         if (inRange(this.keyOf(at), firstKeyOf(request), request.range_end))
-          did.push(`  ${this.changeText(at)}`);
+          did.push(indented(this.changeText(at)));
       }
     }
     return [
-      ...(heard.length > 0 ? ['It heard:', ...heard.slice(0, linesMax)] : []),
-      ...(did.length > 0 ? ['The store did:', ...did.slice(0, linesMax)] : []),
+      ...(heard.length > 0 ? [msg('watch/received-heading', 'It heard:'), ...heard.slice(0, linesMax)] : []),
+      ...(did.length > 0 ? [msg('watch/store-heading', 'The store did:'), ...did.slice(0, linesMax)] : []),
     ];
   }
 }
 
 /** `put(x, "2") of revision 7` */
-function eventText({ type, kv: { key, value, mod_revision } }: WatchEvent): string {
+function eventText({ type, kv: { key, value, mod_revision } }: WatchEvent): StructuredMessage {
   const what = type === 'PUT' ? `put(${toText(key)}, ${quoted(value)})` : `delete(${toText(key)})`;
-  return `${what} of revision ${mod_revision}`;
+  return msg('watch/change', '{change} of revision {revision}', { change: what, revision: mod_revision });
 }

@@ -9,7 +9,8 @@ const echo = net.createServer((socket) => socket.pipe(socket));
 const port = await listening(echo);
 console.log((await text(net.connect(port, '127.0.0.1').end('x'.repeat(5_000_000)))).length);
 console.log(await once(net.createServer().listen(port, '127.0.0.1'), 'listening').catch(({ code }) => code));
-const idle = net.connect(port, '127.0.0.1').setTimeout(20);
+// On a busy host, a timeout that is set earlier can fire before the connection is made.
+const idle = net.connect(port, '127.0.0.1', () => idle.setTimeout(20));
 for (const event of ['connect', 'timeout', 'finish', 'end', 'close']) idle.on(event, () => console.log(event, idle.readyState));
 await once(idle, 'timeout');
 await once(idle.resume().end(), 'close');

@@ -15,11 +15,12 @@ import {
   type RecipeViolation,
   span,
   type Span,
-} from '../../../../checkers/recipes/recipe.ts';
+} from '../../../../checkers/objects/recipe_form.ts';
+import { msg } from '../../../../base/message.ts';
 
 const barrierForm: RecipeForm = {
   recipe: 'barrier',
-  name: 'barrier',
+  id: 'recipe/barrier',
   guarantee:
     'Nobody passes a round before so many different participants have come, and nobody a gate that is closed.',
   head: ['count'],
@@ -72,8 +73,12 @@ export function checkBarrier(passages: readonly Passage[], count: number): Recip
     const came = [...(arrivals.get(round)?.values() ?? [])].sort(compareNumbers);
     if ((came[count - 1] ?? Infinity) <= returnNs) return [];
     const present = came.filter((ns) => ns <= returnNs).length;
-    const sentence = `${participant} passed ${round} when ${present} of ${count} had come`;
-    return [{ rule: 'all came', sentence, involved: [at] }];
+    const summary = msg(
+      'recipe/barrier-passed-early',
+      '{participant} passed {round} when {present} of {count} had come',
+      { participant, round, present, count },
+    );
+    return [{ rule: 'all came', ...summary, involved: [at] }];
   });
 }
 
@@ -104,7 +109,11 @@ export function checkGate(
         returnNs < (closure.releasedNs ?? Infinity),
     );
     if (shut === undefined) return [];
-    const sentence = `${participant} came to ${gate} and passed while it was closed`;
-    return [{ rule: 'closed', sentence, involved: [at] }];
+    const summary = msg(
+      'recipe/closed-gate-passed',
+      '{participant} came to {gate} and passed while it was closed',
+      { participant, gate },
+    );
+    return [{ rule: 'closed', ...summary, involved: [at] }];
   });
 }

@@ -13,11 +13,12 @@ import {
   onlyTypes,
   type RecipeForm,
   type RecipeViolation,
-} from '../../../../checkers/recipes/recipe.ts';
+} from '../../../../checkers/objects/recipe_form.ts';
+import { msg, type StructuredMessage } from '../../../../base/message.ts';
 
 const discoveryForm: RecipeForm = {
   recipe: 'discovery',
-  name: 'discovery',
+  id: 'recipe/discovery',
   guarantee:
     'Nobody is taken off the list before its time to live has passed, and who crashed is off it soon after.',
   head: ['calm', 'slack'],
@@ -108,8 +109,12 @@ export function checkRegistrations(
     if (life === undefined || (life.leftNs !== null && life.leftNs <= ns)) return;
     const early = life.renewedNs + life.ttlNs - ns;
     if (early <= 0) return;
-    const sentence = `${watcher} saw ${instance} go ${milliseconds(early)} before its time to live had passed`;
-    violations.push({ rule: 'not before its time', sentence, involved: [at] });
+    const summary = msg(
+      'recipe/deregistered-early',
+      '{watcher} saw {instance} go {duration} before its time to live had passed',
+      { watcher, instance, duration: milliseconds(early) },
+    );
+    violations.push({ rule: 'not before its time', ...summary, involved: [at] });
   });
   for (const at of listed.values()) lateness(-1, at);
   return violations;
@@ -122,12 +127,19 @@ export function checkRegistrations(
     const due = Math.max(limits.calmNs, life.crashedNs + life.ttlNs + limits.slackNs, sighting.ns);
     const until = sightings[gone]?.ns ?? Infinity;
     if (until <= due) return;
-    const still = until === Infinity ? 'to the end' : `${milliseconds(until - due)} too long`;
-    const sentence = `${sighting.watcher} had ${sighting.instance} on its list ${still}, although it had crashed`;
-    violations.push({ rule: 'gone in time', sentence, involved: gone < 0 ? [at] : [at, gone] });
+    const still =
+      until === Infinity
+        ? msg('recipe/until-end', 'to the end')
+        : msg('recipe/too-long', '{duration} too long', { duration: milliseconds(until - due) });
+    const summary = msg(
+      'recipe/stale-registration',
+      '{watcher} had {instance} on its list {duration}, although it had crashed',
+      { watcher: sighting.watcher, instance: sighting.instance, duration: still },
+    );
+    violations.push({ rule: 'gone in time', ...summary, involved: gone < 0 ? [at] : [at, gone] });
   }
 }
 
-function milliseconds(ns: number): string {
-  return `${Math.round(ns / 1_000_000)} ms`;
+function milliseconds(ns: number): StructuredMessage {
+  return msg('time/milliseconds', '{ms} ms', { ms: Math.round(ns / 1_000_000) });
 }

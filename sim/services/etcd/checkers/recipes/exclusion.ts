@@ -9,7 +9,6 @@
  * That both believe to hold the lock at one time is no violation. No lock of leases can exclude it; the token does.
  */
 import type { Fields } from '../../../../checkers/history/file_reading.ts';
-import { plural } from '../../../../checkers/linearizability/report.ts';
 import {
   foundIn,
   isOver,
@@ -21,11 +20,13 @@ import {
   type RecipeViolation,
   span,
   type Span,
-} from '../../../../checkers/recipes/recipe.ts';
+} from '../../../../checkers/objects/recipe_form.ts';
+import { msg } from '../../../../base/message.ts';
+import { counted } from '../../../../checkers/history/messages.ts';
 
 const lockForm: RecipeForm = {
   recipe: 'lock',
-  name: 'mutual exclusion by fencing token',
+  id: 'recipe/mutual-exclusion',
   guarantee:
     'Tokens are unique and grow from owner to owner, and a lower one is refused after a higher. That two owners believe to hold a lock at one time is not excluded (etcd: the lock alone does not).',
   head: [],
@@ -41,7 +42,11 @@ const lockForm: RecipeForm = {
         const ofUses = violations.filter(({ rule }) => rule === 'fencing');
         const ofHolds = violations.filter(({ rule }) => rule !== 'fencing');
         const more =
-          overlaps === 0 ? '' : `; ${plural(overlaps, 'pair')} of owners overlapped, which nobody excludes`;
+          overlaps === 0
+            ? null
+            : msg('recipe/overlapping-owners', '{pairs} of owners overlapped, which nobody excludes', {
+                pairs: counted(overlaps, 'pair'),
+              });
         const found = [
           ...foundIn(ofHolds, holds),
           ...foundIn(ofUses, uses),
@@ -55,7 +60,7 @@ const lockForm: RecipeForm = {
 
 const electionForm: RecipeForm = {
   recipe: 'election',
-  name: 'election',
+  id: 'recipe/election',
   guarantee:
     'Each leader has a token of its own, larger than those of the leaders before; observers see leaders in that order, and of each only what it said, in order.',
   head: [],
@@ -169,14 +174,22 @@ export function checkExclusion(holds: readonly Hold[], uses: readonly Use[]): Ex
     }
     const previous = holds[before.token] as Hold;
     if (previous.token === token) {
-      const sentence = `${previous.owner} and ${owner} both got ${resource} with token ${token}`;
-      violations.push({ rule: 'unique token', sentence, involved: [before.token, at] });
+      const summary = msg(
+        'recipe/duplicate-token',
+        '{owner} and {otherOwner} both got {resource} with token {token}',
+        { owner: previous.owner, otherOwner: owner, resource, token },
+      );
+      violations.push({ rule: 'unique token', ...summary, involved: [before.token, at] });
     }
     // Whoever has a lower token must not have come later.
     const latest = holds[before.latest] as Hold;
     if (isOver(hold, latest)) {
-      const sentence = `${latest.owner} got ${resource} with token ${latest.token} after ${owner} had got it with the higher token ${token}`;
-      violations.push({ rule: 'growing tokens', sentence, involved: [at, before.latest] });
+      const summary = msg(
+        'recipe/token-regressed',
+        '{owner} got {resource} with token {token} after {otherOwner} had got it with the higher token {otherToken}',
+        { owner: latest.owner, resource, token: latest.token, otherOwner: owner, otherToken: token },
+      );
+      violations.push({ rule: 'growing tokens', ...summary, involved: [at, before.latest] });
     }
     if (previous.releasedNs === null || (hold.returnNs !== null && hold.returnNs < previous.releasedNs))
       overlaps++;
@@ -188,8 +201,12 @@ export function checkExclusion(holds: readonly Hold[], uses: readonly Use[]): Ex
     const { resource, token, accepted } = uses[at] as Use;
     const seen = highest.get(resource) ?? -Infinity;
     if (accepted && token < seen) {
-      const sentence = `${resource} accepted token ${token} after token ${seen}`;
-      violations.push({ rule: 'fencing', sentence, involved: [at] });
+      const summary = msg(
+        'recipe/stale-token-accepted',
+        '{resource} accepted token {token} after token {seen}',
+        { resource, token, seen },
+      );
+      violations.push({ rule: 'fencing', ...summary, involved: [at] });
     }
     if (accepted) highest.set(resource, Math.max(seen, token));
   }
@@ -223,8 +240,18 @@ export function checkSoleOwner(holds: readonly SureHold[]): RecipeViolation<'one
     // One hold may be told renewal by renewal.
     const isAnother = previous?.token !== hold.token;
     if (before !== undefined && previous !== undefined && isAnother && previous.untilNs > hold.fromNs) {
-      const sentence = `${hold.owner} got ${hold.resource} (token ${hold.token}) while ${previous.owner} (token ${previous.token}) had it and its session was alive`;
-      violations.push({ rule: 'one owner', sentence, involved: [before, at] });
+      const summary = msg(
+        'recipe/two-owners',
+        '{owner} got {resource} (token {token}) while {otherOwner} (token {otherToken}) had it and its session was alive',
+        {
+          owner: hold.owner,
+          resource: hold.resource,
+          token: hold.token,
+          otherOwner: previous.owner,
+          otherToken: previous.token,
+        },
+      );
+      violations.push({ rule: 'one owner', ...summary, involved: [before, at] });
     }
     if (previous === undefined || hold.untilNs >= previous.untilNs) latest.set(hold.resource, at);
   }
@@ -268,21 +295,37 @@ export function checkObservers(
     const name = JSON.stringify([election, observer]);
     const before = last.get(name);
     if (before !== undefined && before.token > token) {
-      const sentence = `${observer} saw the leader of token ${token} of ${election} after that of ${before.token}`;
-      violations.push({ rule: 'leaders in order', sentence, involved: [at] });
+      const summary = msg(
+        'recipe/leader-order',
+        '{observer} saw the leader of token {token} of {election} after that of {otherToken}',
+        { observer, token, election, otherToken: before.token },
+      );
+      violations.push({ rule: 'leaders in order', ...summary, involved: [at] });
     } else if (before?.token === token && before.modRevision > modRevision) {
-      const sentence = `${observer} saw revision ${modRevision} of ${election} after ${before.modRevision}`;
-      violations.push({ rule: 'never back', sentence, involved: [at] });
+      const summary = msg(
+        'recipe/observer-regressed',
+        '{observer} saw revision {modRevision} of {election} after {otherModRevision}',
+        { observer, modRevision, election, otherModRevision: before.modRevision },
+      );
+      violations.push({ rule: 'never back', ...summary, involved: [at] });
     }
     if (!said.has(JSON.stringify([election, value]))) {
-      const sentence = `${observer} saw ${value} as the leader's word in ${election}, which nobody said`;
-      violations.push({ rule: 'no inventions', sentence, involved: [at] });
+      const summary = msg(
+        'recipe/unproclaimed-value',
+        "{observer} saw {value} as the leader's word in {election}, which nobody said",
+        { observer, value, election },
+      );
+      violations.push({ rule: 'no inventions', ...summary, involved: [at] });
     }
     const word = JSON.stringify([election, modRevision]);
     const other = byRevision.get(word) ?? value;
     if (other !== value) {
-      const sentence = `${observer} saw ${value} at revision ${modRevision} of ${election}, where ${other} was seen, too`;
-      violations.push({ rule: 'no inventions', sentence, involved: [at] });
+      const summary = msg(
+        'recipe/observers-disagree',
+        '{observer} saw {value} at revision {modRevision} of {election}, where {other} was seen, too',
+        { observer, value, modRevision, election, other },
+      );
+      violations.push({ rule: 'no inventions', ...summary, involved: [at] });
     }
     byRevision.set(word, other);
     last.set(name, seen);

@@ -12,11 +12,12 @@ import {
   type RecipeForm,
   type RecipeViolation,
   texts,
-} from '../../../../checkers/recipes/recipe.ts';
+} from '../../../../checkers/objects/recipe_form.ts';
+import { msg } from '../../../../base/message.ts';
 
 const followersForm: RecipeForm = {
   recipe: 'followers',
-  name: 'followers of a prefix',
+  id: 'recipe/prefix-followers',
   guarantee:
     'No follower goes back, followers of one revision have one content, and all end with the last (mirrors, configurations).',
   head: ['last', 'followers'],
@@ -67,23 +68,41 @@ export function checkFollowers(
     const before = latest.get(follower);
     const earlier = before === undefined ? undefined : views[before];
     if (before !== undefined && earlier !== undefined && earlier.revision > revision) {
-      const sentence = `${follower} had revision ${earlier.revision} and went back to ${revision}`;
-      violations.push({ rule: 'never back', sentence, involved: [before, at] });
+      const summary = msg(
+        'recipe/follower-regressed',
+        '{follower} had revision {from} and went back to {to}',
+        { follower, from: earlier.revision, to: revision },
+      );
+      violations.push({ rule: 'never back', ...summary, involved: [before, at] });
     }
     latest.set(follower, at);
     const first = byRevision.get(revision);
     if (first === undefined) byRevision.set(revision, at);
     else if (views[first]?.content !== content) {
-      const sentence = `at revision ${revision} ${follower} had ${content}, but ${views[first]?.follower} ${views[first]?.content}`;
-      violations.push({ rule: 'one content', sentence, involved: [first, at] });
+      const summary = msg(
+        'recipe/followers-disagree',
+        'at revision {revision} {follower} had {content}, but {otherFollower} {otherContent}',
+        {
+          revision,
+          follower,
+          content,
+          otherFollower: views[first]?.follower ?? null,
+          otherContent: views[first]?.content ?? null,
+        },
+      );
+      violations.push({ rule: 'one content', ...summary, involved: [first, at] });
     }
   });
   for (const follower of last?.followers ?? []) {
     const at = latest.get(follower);
     const content = at === undefined ? 'nothing' : views[at]?.content;
     if (content === last?.content) continue;
-    const sentence = `${follower} ended with ${content} instead of ${last?.content}`;
-    violations.push({ rule: 'arrives', sentence, involved: at === undefined ? [] : [at] });
+    const summary = msg(
+      'recipe/follower-not-converged',
+      '{follower} ended with {content} instead of {expected}',
+      { follower, content: content ?? null, expected: last?.content ?? null },
+    );
+    violations.push({ rule: 'arrives', ...summary, involved: at === undefined ? [] : [at] });
   }
   return violations;
 }

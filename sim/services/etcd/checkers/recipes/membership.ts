@@ -15,11 +15,20 @@ import {
   undecided,
 } from '../../../../checkers/linearizability/check.ts';
 import { impossible, type Model } from '../../../../checkers/linearizability/model.ts';
-import { plural } from '../../../../checkers/linearizability/report.ts';
-import { judgedBySearch, ofType, onlyTypes, type RecipeForm, statusOf, texts, timesOf } from '../../../../checkers/recipes/recipe.ts';
+import {
+  judgedBySearch,
+  ofType,
+  onlyTypes,
+  type RecipeForm,
+  statusOf,
+  texts,
+  timesOf,
+} from '../../../../checkers/objects/recipe_form.ts';
+import { msg } from '../../../../base/message.ts';
+import { counted } from '../../../../checkers/history/messages.ts';
 
 const membershipGuarantee = {
-  name: 'membership',
+  id: 'membership/linearizability',
   guarantee:
     'Changes of the membership and looks at it are those of one order; nobody who was removed comes back, and in the end all members know the same ones (etcd: Cluster API).',
 } as const;
@@ -56,8 +65,11 @@ export function checkMembership(
     ({ input, outcome }) => input.kind === 'add' && outcome.status === 'unknown',
   );
   if (report.verdict === 'violation' && isNameless)
-    return undecided(report, 'nobody knows the id that an add without an answer gave');
-  const detail = plural(relevant.length, 'operation');
+    return undecided(
+      report,
+      msg('recipe/unknown-member-id', 'nobody knows the id that an add without an answer gave'),
+    );
+  const detail = counted(relevant.length, 'operation');
   return { ...report, checks: report.checks.map((check) => ({ ...check, detail })) };
 }
 
@@ -142,9 +154,11 @@ function membershipModel(
     writes: ({ kind }, response) => kind !== 'list' && (response === undefined || response.error === null),
     describe: (request, response) => describeInput(request) + describeOutput(response),
     describeState: ({ members }) =>
-      `the members are ${rows(members)
-        .map(([id, learner]) => (learner ? `${id} (learner)` : id))
-        .join(', ')}`,
+      msg('state/members', 'the members are {members}', {
+        members: rows(members)
+          .map(([id, learner]) => (learner ? `${id} (learner)` : id))
+          .join(', '),
+      }),
   };
 }
 

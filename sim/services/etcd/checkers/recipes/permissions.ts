@@ -15,11 +15,12 @@ import {
   type RecipeViolation,
   span,
   type Span,
-} from '../../../../checkers/recipes/recipe.ts';
+} from '../../../../checkers/objects/recipe_form.ts';
+import { msg } from '../../../../base/message.ts';
 
 const permissionsForm: RecipeForm = {
   recipe: 'permissions',
-  name: 'permissions without windows',
+  id: 'recipe/permissions',
   guarantee:
     'Nobody sees or changes what was not allowed to them at any moment of the attempt; a serializable read may be as old as the state that it shows.',
   head: [],
@@ -96,10 +97,18 @@ export function checkAuthWindows(
     if (attempt.returnNs === null || couldBe(attempt.succeeded, byName.get(nameOf(attempt)) ?? [], attempt))
       return;
     const { user, access, key, succeeded } = attempt;
-    const sentence = succeeded
-      ? `${user} could ${access} ${key} although that was not allowed at any moment of the attempt`
-      : `${user} was refused to ${access} ${key} although that was allowed all the time`;
-    violations.push({ rule: succeeded ? 'no window' : 'no wrongful refusal', sentence, involved: [at] });
+    const summary = succeeded
+      ? msg(
+          'recipe/wrongly-allowed',
+          '{user} could {access} {key} although that was not allowed at any moment of the attempt',
+          { user, access, key },
+        )
+      : msg(
+          'recipe/wrongly-denied',
+          '{user} was refused to {access} {key} although that was allowed all the time',
+          { user, access, key },
+        );
+    violations.push({ rule: succeeded ? 'no window' : 'no wrongful refusal', ...summary, involved: [at] });
   });
   return violations;
 }

@@ -17,11 +17,12 @@ import {
   type RecipeForm,
   type RecipeViolation,
   texts,
-} from '../../../../checkers/recipes/recipe.ts';
+} from '../../../../checkers/objects/recipe_form.ts';
+import { msg } from '../../../../base/message.ts';
 
 const stmForm: RecipeForm = {
   recipe: 'stm',
-  name: 'software transactional memory',
+  id: 'recipe/stm',
   guarantee:
     'Between what a transaction read and its commit nobody changed it; transfers keep the sum, and nothing is overdrawn.',
   head: ['sum'],
@@ -92,8 +93,12 @@ export function checkTransactions(
       const other = owners.get(revision);
       if (writes.length > 0) owners.set(revision, at);
       if (writes.length === 0 || other === undefined) return [];
-      const sentence = `two transactions wrote and committed at revision ${revision}`;
-      return [{ rule: 'own revision', sentence, involved: [other, at] }];
+      const summary = msg(
+        'recipe/duplicate-commit-revision',
+        'two transactions wrote and committed at revision {revision}',
+        { revision },
+      );
+      return [{ rule: 'own revision', ...summary, involved: [other, at] }];
     },
   );
   for (const list of changes.values()) list.sort((a, b) => a.revision - b.revision || a.at - b.at);
@@ -110,18 +115,30 @@ function staleReads(
       // One that wrote has read what was before its own revision.
       const until = writes.length > 0 ? revision - 1 : revision;
       if (modRevision > until) {
-        const sentence = `a transaction read ${key} of revision ${modRevision}, and committed at ${revision}`;
-        return [{ rule: 'nothing of later', sentence, involved: [at] }];
+        const summary = msg(
+          'recipe/future-read',
+          'a transaction read {key} of revision {modRevision}, and committed at {revision}',
+          { key, modRevision, revision },
+        );
+        return [{ rule: 'nothing of later', ...summary, involved: [at] }];
       }
       const between = changes.get(key)?.find((each) => each.revision > modRevision && each.revision <= until);
       if (between !== undefined) {
-        const sentence = `a transaction read ${key} of revision ${modRevision} and committed at ${revision}, but another changed ${key} at ${between.revision}`;
-        return [{ rule: 'serializable', sentence, involved: [at, between.at] }];
+        const summary = msg(
+          'recipe/missed-conflict',
+          'a transaction read {key} of revision {modRevision} and committed at {revision}, but another changed {key} at {otherRevision}',
+          { key, modRevision, revision, otherRevision: between.revision },
+        );
+        return [{ rule: 'serializable', ...summary, involved: [at, between.at] }];
       }
       const owner = owners.get(modRevision);
       if (owner === undefined || transactions[owner]?.writes.includes(key) === true) return [];
-      const sentence = `a transaction read ${key} of revision ${modRevision}, at which another wrote, but not ${key}`;
-      return [{ rule: 'own revision', sentence, involved: [at, owner] }];
+      const summary = msg(
+        'recipe/foreign-revision',
+        'a transaction read {key} of revision {modRevision}, at which another wrote, but not {key}',
+        { key, modRevision },
+      );
+      return [{ rule: 'own revision', ...summary, involved: [at, owner] }];
     }),
   );
 }
@@ -141,13 +158,20 @@ export function checkBalances(
     const found: RecipeViolation<'the sum' | 'no overdraft'>[] = [];
     const total = amounts.reduce((a, b) => a + b, 0);
     if (total !== sum) {
-      const sentence = `at revision ${revision} the accounts hold ${total} instead of ${sum}`;
-      found.push({ rule: 'the sum', sentence, involved: [at] });
+      const summary = msg(
+        'recipe/wrong-total',
+        'at revision {revision} the accounts hold {total} instead of {expected}',
+        { revision, total, expected: sum },
+      );
+      found.push({ rule: 'the sum', ...summary, involved: [at] });
     }
     const lowest = [...amounts].sort(compareNumbers)[0] ?? 0;
     if (lowest < 0) {
-      const sentence = `at revision ${revision} an account holds ${lowest}`;
-      found.push({ rule: 'no overdraft', sentence, involved: [at] });
+      const summary = msg('recipe/overdraft', 'at revision {revision} an account holds {lowest}', {
+        revision,
+        lowest,
+      });
+      found.push({ rule: 'no overdraft', ...summary, involved: [at] });
     }
     return found;
   });

@@ -8,11 +8,9 @@
 import { type EtcdHistory, grantedLease } from '../history/etcd_history.ts';
 import { type Budget, spentText } from '../../../../checkers/linearizability/model.ts';
 import {
-  countText,
   type HistoryCheck,
-  milliseconds,
-  plural,
   type TimeText,
+  virtualTime,
 } from '../../../../checkers/linearizability/report.ts';
 import { type CandidateOrder, orderCandidates } from './candidate_order.ts';
 import { type Changes, changesOf } from './changes.ts';
@@ -24,9 +22,11 @@ import { comparePastReads, PackedHistory, type PastRead } from './packed_history
 import { type Guess, StoreSearch, type StoreSearchResult } from './search.ts';
 import { Slots } from './slots.ts';
 import { Watched } from './watched.ts';
+import { msg, type StructuredMessage } from '../../../../base/message.ts';
+import { counted, groupedCount, withRemark } from '../../../../checkers/history/messages.ts';
 
 export const storeGuarantee = {
-  name: 'linearizability of the store',
+  id: 'store/linearizability',
   guarantee:
     'All answers are those of one order of all operations on all keys, in which revisions count the changes and nothing moves before its call or behind its answer (etcd: KV API guarantees, strict serializability).',
 } as const;
@@ -62,7 +62,7 @@ export function checkStore(history: EtcdHistory, options: StoreOptions, renewals
 export function checkPacked(
   plan: PackedHistory,
   history: Observed,
-  { time = milliseconds, initialRevision = 1, ...budget }: StoreOptions,
+  { time = virtualTime, initialRevision = 1, ...budget }: StoreOptions,
 ): StoreReport {
   const explainer = new StoreExplainer(plan, initialRevision, time);
   const { verdict, detail, steps, finding, makers } = judge(
@@ -87,7 +87,7 @@ type Observed = Pick<EtcdHistory, 'watches' | 'persisted'>;
 
 interface Judged {
   readonly verdict: StoreReport['verdict'];
-  readonly detail: string;
+  readonly detail: StructuredMessage | null;
   readonly steps: number;
   /** Of a violation. */
   readonly finding: Finding | null;
@@ -105,13 +105,16 @@ function judge(
   plan.finish(history.watches);
   if (plan.lastRevision < initialRevision) plan.lastRevision = initialRevision;
   const violation = (finding: Finding, steps = 0): Judged => {
-    return { verdict: 'violation', detail: '', steps, finding, makers: null };
+    return { verdict: 'violation', detail: null, steps, finding, makers: null };
   };
-  const undecided = (verdict: 'unknown' | 'inapplicable', detail: string, steps = 0): Judged => {
+  const undecided = (verdict: 'unknown' | 'inapplicable', detail: StructuredMessage, steps = 0): Judged => {
     return { verdict, detail, steps, finding: null, makers: null };
   };
   if (plan.withoutRevision >= 0)
-    return undecided('inapplicable', 'an answer carries no revision, or one that is too large');
+    return undecided(
+      'inapplicable',
+      msg('store/missing-revision', 'an answer carries no revision, or one that is too large'),
+    );
   const missing = plan.lastRevision - initialRevision - plan.writes - plan.open.length;
   if (missing > 0) return violation(explainer.tooFew(missing));
   const slots = new Slots(plan, initialRevision);
@@ -124,16 +127,22 @@ function judge(
   const search = (ruledOut: readonly Guess[]) =>
     searchWith(plan, slots, compactions, history, budget, ruledOut);
   const { found, order } = search([]);
-  if (found === null) return undecided('unknown', 'too many operations without an answer');
+  if (found === null)
+    return undecided('unknown', msg('store/too-many-unknown', 'too many operations without an answer'));
   const { steps } = found;
   if (found.verdict === 'violation') return violation(explainer.clash(slots, order, found), steps);
   if (found.verdict === 'unknown') return undecided('unknown', spentText(budget), steps);
   const outOfTime = checkWithoutRevision(plan, slots, compactions, plan.past);
   if (outOfTime !== null) return violation(explainer.outOfTime(outOfTime), steps);
   const makers = fittingLeases(plan, slots, found.makers, search);
-  if (makers === 'unknown') return undecided('unknown', 'too many operations without an answer', steps);
+  if (makers === 'unknown')
+    return undecided(
+      'unknown',
+      msg('store/too-many-unknown', 'too many operations without an answer'),
+      steps,
+    );
   if (!(makers instanceof Int32Array)) return violation(explainer.outOfTime(makers), steps);
-  return { verdict: 'linearizable', detail: '', steps, finding: null, makers };
+  return { verdict: 'linearizable', detail: null, steps, finding: null, makers };
 }
 
 const searchesMax = 16;
@@ -179,7 +188,7 @@ function explained(
   const parts = new SubHistory(
     plan,
     (packed) => {
-      const words = new StoreExplainer(packed, initialRevision, milliseconds);
+      const words = new StoreExplainer(packed, initialRevision, virtualTime);
       const { verdict } = judge(packed, history, words, { stepsMax: explainingStepsMax }, initialRevision);
       return verdict === 'inapplicable' ? 'unknown' : verdict;
     },
@@ -247,9 +256,12 @@ function optionalGrant(plan: PackedHistory, slots: Slots, i: number): void {
 function checkOf(
   { count, lastRevision }: PackedHistory,
   verdict: StoreReport['verdict'],
-  detail: string,
+  detail: StructuredMessage | null,
 ): HistoryCheck {
   const status = verdict === 'linearizable' ? 'passed' : verdict === 'violation' ? 'violated' : 'unknown';
-  const size = `${plural(count, 'operation')} up to revision ${countText(lastRevision)}`;
-  return { ...storeGuarantee, status, detail: detail === '' ? size : `${size}; ${detail}` };
+  const size = msg('store/checked', '{operations} up to revision {lastRevision}', {
+    operations: counted(count, 'operation'),
+    lastRevision: groupedCount(lastRevision),
+  });
+  return { ...storeGuarantee, status, detail: withRemark(size, detail) };
 }

@@ -6,6 +6,7 @@ import type { EtcdOperation, EtcdRequest } from '../history/etcd_history.ts';
 import { Role } from './columns.ts';
 import type { PackedHistory, PastRead } from './packed_history.ts';
 import { calledLater, returnedBefore, type Slots } from './slots.ts';
+import { msg, type StructuredMessage } from '../../../../base/message.ts';
 
 interface Compaction {
   readonly operation: number;
@@ -102,7 +103,7 @@ function firstToReturn(a: EtcdOperation, b: EtcdOperation | undefined): EtcdOper
 export interface RealTimeClash {
   readonly operation: number;
   readonly others: readonly number[];
-  readonly text: string;
+  readonly text: StructuredMessage;
 }
 
 /** Null: all have a place. */
@@ -148,7 +149,7 @@ class RealTimeCheck {
     return this.plan.at(i);
   }
 
-  private fail(operation: number, others: readonly number[], text: string): void {
+  private fail(operation: number, others: readonly number[], text: StructuredMessage): void {
     this.clash ??= { operation, others: others.filter((other) => other !== operation), text };
   }
 
@@ -160,10 +161,22 @@ class RealTimeCheck {
       const each = chain[k] as Compaction;
       const before = chain[k - 1];
       if (before?.revision === each.revision) {
-        this.fail(each.operation, [before.operation], `revision ${each.revision} was compacted twice`);
+        this.fail(
+          each.operation,
+          [before.operation],
+          msg('store/compacted-twice', 'revision {revision} was compacted twice', {
+            revision: each.revision,
+          }),
+        );
       }
       if (each.revision - slots.initial > slots.count) {
-        this.fail(each.operation, [], `the store never reached revision ${each.revision}`);
+        this.fail(
+          each.operation,
+          [],
+          msg('store/revision-not-reached', 'the store never reached revision {revision}', {
+            revision: each.revision,
+          }),
+        );
         return;
       }
       this.behindItsWrite(each);
@@ -178,7 +191,7 @@ class RealTimeCheck {
       const before = chain[k - 1];
       if (before !== undefined) this.putBehind(each, before.after);
       if (returnedBefore(this.operation(each.operation), this.operation(each.after))) {
-        this.fail(each.operation, [each.after], 'it had returned before');
+        this.fail(each.operation, [each.after], msg('store/returned-earlier', 'it had returned before'));
       }
     }
   }
@@ -229,7 +242,9 @@ class RealTimeCheck {
     this.fail(
       i,
       first === null ? [] : [first.operation, first.after],
-      `revision ${above + (input.kind === 'compact' ? 1 : 0)} was not compacted yet`,
+      msg('store/not-compacted', 'revision {revision} was not compacted yet', {
+        revision: above + (input.kind === 'compact' ? 1 : 0),
+      }),
     );
   }
 
@@ -239,11 +254,22 @@ class RealTimeCheck {
     if (revision === null) return;
     const slot = revision - this.slots.initial;
     if (slot > this.slots.count) return;
-    if (slot <= 0) this.fail(i, [], `the store had revision ${revision} from the beginning`);
+    if (slot <= 0)
+      this.fail(
+        i,
+        [],
+        msg('store/initial-revision', 'the store had revision {revision} from the beginning', { revision }),
+      );
     // Somebody behind the write of that revision had returned before this was called.
     else if (!this.slots.fits(i, slot) || this.writtenBefore(slot, i)) {
       const write = this.slots.owner[slot] as number;
-      this.fail(i, write >= 0 ? [write] : [], `the store had reached revision ${revision} before it began`);
+      this.fail(
+        i,
+        write >= 0 ? [write] : [],
+        msg('store/revision-already-reached', 'the store had reached revision {revision} before it began', {
+          revision,
+        }),
+      );
     }
   }
 

@@ -3,7 +3,7 @@
  */
 import type { ByteString } from '../../../../../core/base/bytes.ts';
 import { type EtcdOperation, type EtcdRequest, inRange } from '../history/etcd_history.ts';
-import { plural, type TimeText } from '../../../../checkers/linearizability/report.ts';
+import type { TimeText } from '../../../../checkers/linearizability/report.ts';
 import type { CandidateOrder } from './candidate_order.ts';
 import { hasWritten, Role } from './columns.ts';
 import type { RealTimeClash } from './errors_and_compactions.ts';
@@ -11,11 +11,12 @@ import { PackedHistory } from './packed_history.ts';
 import type { StoreSearchResult } from './search.ts';
 import { type PairClash, returnedBefore, type Slots } from './slots.ts';
 import { StoreWords } from './words.ts';
+import { msg, type StructuredMessage } from '../../../../base/message.ts';
+import { counted, indented } from '../../../../checkers/history/messages.ts';
 
 /** Why a history is not the store's: sentences for people, ids for the page. */
-export interface StoreViolation {
-  readonly sentence: string;
-  readonly lines: readonly string[];
+export interface StoreViolation extends StructuredMessage {
+  readonly details: readonly StructuredMessage[];
   readonly atNs: number;
   /** The operation that can't be placed; null if it is a revision that nobody can have made. */
   readonly culprit: number | null;
@@ -33,7 +34,7 @@ export interface StoreViolation {
 
 /** What was found to be wrong: operations by their positions. */
 export interface Finding {
-  readonly sentence: string;
+  readonly summary: StructuredMessage;
   /** -1: a watcher, or nobody. */
   readonly culprit: number;
   /** Those whose times or answers contradict the culprit's. */
@@ -63,23 +64,34 @@ export class StoreExplainer {
 
   /** The finding with the contradiction that was found in it. */
   violation(
-    { sentence, culprit, writers, revision, possible }: Finding,
+    { summary, culprit, writers, revision, possible }: Finding,
     { held: found, smallest }: Contradiction,
   ): StoreViolation {
     const effects = writers.filter((i, at) => !found.includes(i) && writers.indexOf(i) === at);
     const held = [...effects, ...found].map((i) => this.operation(i));
     const last = held.at(-1);
-    const size = `${smallest ? 'The smallest contradiction has' : 'A contradiction has'} ${plural(held.length, 'operation')}:`;
+    const size = msg('history/contradiction-size', '{heading} {operations}:', {
+      heading: smallest
+        ? msg('history/smallest-contradiction', 'The smallest contradiction has')
+        : msg('history/contradiction', 'A contradiction has'),
+      operations: counted(held.length, 'operation'),
+    });
     return {
-      sentence,
-      lines: [
+      ...summary,
+      details: [
         ...(held.length > 1 ? [size] : []),
-        ...held.map((each) => `  ${this.words.line(each)}`),
+        ...held.map((each) => indented(this.words.line(each))),
         ...(possible.length > 0
-          ? ['These could have, but for the state that they or others find then:']
+          ? [msg('store/candidates', 'These could have, but for the state that they or others find then:')]
           : []),
-        ...possible.slice(0, possibleMax).map((i) => `  ${this.words.line(this.operation(i))}`),
-        ...(possible.length > possibleMax ? [`  and ${plural(possible.length - possibleMax, 'other')}`] : []),
+        ...possible.slice(0, possibleMax).map((i) => indented(this.words.line(this.operation(i)))),
+        ...(possible.length > possibleMax
+          ? [
+              msg('history/more-operations', '  and {others}', {
+                others: counted(possible.length - possibleMax, 'other'),
+              }),
+            ]
+          : []),
       ],
       atNs: last === undefined ? 0 : (last.returnNs ?? last.callNs),
       culprit: culprit >= 0 ? this.operation(culprit).id : null,
@@ -96,23 +108,39 @@ export class StoreExplainer {
   }
 
   private finding(
-    sentence: string,
+    summary: StructuredMessage,
     culprit: number,
     others: readonly number[],
     revision: number | null,
     possible: readonly number[] = [],
   ): Finding {
-    return { sentence, culprit, others, writers: [], revision, possible };
+    return { summary, culprit, others, writers: [], revision, possible };
   }
 
   /** More revisions were seen than operations can have made. */
   tooFew(missing: number): Finding {
     const { lastRevision, lastSeenBy } = this.plan;
-    const who = lastSeenBy < 0 ? 'A watcher' : this.words.name(this.operation(lastSeenBy));
-    const made = plural(this.plan.writes + this.plan.open.length, 'operation');
-    const late = this.beganLate() ? '. A history has to begin with an empty store' : '';
+    const who =
+      lastSeenBy < 0
+        ? msg('store/watcher-subject', 'A watcher')
+        : this.words.name(this.operation(lastSeenBy));
+    const made = counted(this.plan.writes + this.plan.open.length, 'operation');
+    const late = this.beganLate()
+      ? msg('store/must-start-empty', '. A history has to begin with an empty store')
+      : '';
     return this.finding(
-      `${who} saw revision ${lastRevision}, but no more than ${made} can have changed the store since revision ${this.initial}: ${plural(missing, 'revision')} nobody can have made${late}`,
+      msg(
+        'store/too-many-revisions',
+        '{observer} saw revision {lastRevision}, but no more than {operations} can have changed the store since revision {initial}: {revisions} nobody can have made{hint}',
+        {
+          observer: who,
+          lastRevision,
+          operations: made,
+          initial: this.initial,
+          revisions: counted(missing, 'revision'),
+          hint: late,
+        },
+      ),
       lastSeenBy,
       [],
       lastRevision,
@@ -135,28 +163,55 @@ export class StoreExplainer {
     const [a, b] = [this.operation(first), this.operation(second)];
     const [x, y] = [plan.columns.revision[first] as number, plan.columns.revision[second] as number];
     if (kind === 'same revision') {
-      const sentence = `${words.name(a)} and ${words.name(b)} both got revision ${x}`;
+      const summary = msg('store/duplicate-revision', '{first} and {second} both got revision {revision}', {
+        first: words.name(a),
+        second: words.name(b),
+        revision: x,
+      });
       // The other's effect at that revision is enough, whatever it was answered.
-      return { ...this.finding(sentence, second, [first], x), writers: [first] };
+      return { ...this.finding(summary, second, [first], x), writers: [first] };
     }
     if (kind === 'initial revision') {
-      const verb = plan.columns.role[first] === Role.write ? 'got' : 'saw';
-      const sentence = `${words.name(a)} ${verb} revision ${x}, but the store began empty at revision ${this.initial}`;
-      return this.finding(sentence, first, [], x);
+      const verb =
+        plan.columns.role[first] === Role.write ? msg('store/got', 'got') : msg('store/saw', 'saw');
+      const summary = msg(
+        'store/before-initial-revision',
+        '{operation} {verb} revision {revision}, but the store began empty at revision {initial}',
+        { operation: words.name(a), verb, revision: x, initial: this.initial },
+      );
+      return this.finding(summary, first, [], x);
     }
-    const sentence = `${words.name(b)} was answered at revision ${y} although it began at ${words.time(b.callNs)}, after ${words.name(a)} had returned revision ${x} at ${words.returned(a)}`;
-    return this.finding(sentence, second, [first], y);
+    const summary = msg(
+      'store/revision-regressed',
+      '{operation} was answered at revision {revision} although it began at {time}, after {earlier} had returned revision {earlierRevision} at {returnTime}',
+      {
+        operation: words.name(b),
+        revision: y,
+        time: words.time(b.callNs),
+        earlier: words.name(a),
+        earlierRevision: x,
+        returnTime: words.returned(a),
+      },
+    );
+    return this.finding(summary, second, [first], y);
   }
 
   readAhead(i: number): Finding {
     const revision = this.plan.columns.revision[i] as number;
-    const sentence = `${this.words.name(this.operation(i))} was answered although the store was at revision ${revision}`;
-    return this.finding(sentence, i, [], revision);
+    const summary = msg(
+      'store/unexpected-success',
+      '{operation} was answered although the store was at revision {revision}',
+      { operation: this.words.name(this.operation(i)), revision },
+    );
+    return this.finding(summary, i, [], revision);
   }
 
   outOfTime({ operation, others, text }: RealTimeClash): Finding {
     return this.finding(
-      `${this.words.name(this.operation(operation))}: but ${text}`,
+      msg('store/impossible-outcome', '{operation}: but {reason}', {
+        operation: this.words.name(this.operation(operation)),
+        reason: text,
+      }),
       operation,
       others,
       null,
@@ -167,9 +222,12 @@ export class StoreExplainer {
     if (clash === null || clash.operation < 0) return this.unmade(slots, order, clash?.slot ?? 0, tried);
     const culprit = this.operation(clash.operation);
     const writers = clash.key === null ? [] : this.writersOf(clash.key, slots, clash.slot, culprit);
-    const sentence = `${this.words.name(culprit)}: but ${clash.text}`;
+    const summary = msg('store/state-mismatch', '{operation}: but {reason}', {
+      operation: this.words.name(culprit),
+      reason: clash.text,
+    });
     return {
-      ...this.finding(sentence, clash.operation, [], clash.slot + slots.initial),
+      ...this.finding(summary, clash.operation, [], clash.slot + slots.initial),
       writers: writers.filter((i) => i !== clash.operation),
     };
   }
@@ -203,13 +261,17 @@ export class StoreExplainer {
     const tried = list.flatMap((entry) =>
       entry >= 0 ? [entry] : (order?.candidates.classes[~entry]?.members.slice(0, 1) ?? []),
     );
-    const seer = behind < 0 ? 'a watcher' : words.name(this.operation(behind));
+    const seer = behind < 0 ? msg('store/watcher', 'a watcher') : words.name(this.operation(behind));
     const why =
       tried.length === 0
-        ? 'no operation without an answer fits there'
-        : 'none of those without an answer fits there';
+        ? msg('store/no-candidate', 'no operation without an answer fits there')
+        : msg('store/no-candidate-fits', 'none of those without an answer fits there');
     return this.finding(
-      `Nobody can have made revision ${revision}, which ${seer} had behind it: no answer names it, and ${why}`,
+      msg(
+        'store/unexplained-revision',
+        'Nobody can have made revision {revision}, which {observer} had behind it: no answer names it, and {reason}',
+        { revision, observer: seer, reason: why },
+      ),
       behind,
       [],
       revision,

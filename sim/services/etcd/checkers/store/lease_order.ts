@@ -17,6 +17,7 @@ import type { RealTimeClash } from './errors_and_compactions.ts';
 import type { PackedHistory } from './packed_history.ts';
 import type { Guess } from './search.ts';
 import type { Slots } from './slots.ts';
+import { msg, type StructuredMessage } from '../../../../base/message.ts';
 
 /** `grantOverKeys`: answered at a revision that put a key on the lease. No end lies between the two, for it would have made the next. */
 type LeaseInput = 'grant' | 'grantOverKeys' | 'end' | 'use';
@@ -289,9 +290,17 @@ function clashOf(lease: LeaseId, operations: readonly LeaseOperation[]): RealTim
 
 const othersMax = 100;
 
-function textOf(lease: LeaseId, { input, outcome }: LeaseOperation): string {
+function textOf(lease: LeaseId, { input, outcome }: LeaseOperation): StructuredMessage {
   const isDone = outcome.status === 'ok' && outcome.output === 'done';
   if (input.startsWith('grant') === isDone)
-    return `lease ${lease} had been granted before, and nothing ended it until then`;
-  return `lease ${lease} was not there: nobody had granted it until then, or its life was over`;
+    return msg(
+      'lease/already-granted',
+      'lease {lease} had been granted before, and nothing ended it until then',
+      { lease: String(lease) },
+    );
+  return msg(
+    'lease/not-found',
+    'lease {lease} was not there: nobody had granted it until then, or its life was over',
+    { lease: String(lease) },
+  );
 }

@@ -14,6 +14,7 @@ import {
 import type { Columns } from './columns.ts';
 import type { KeyTable, LeaseTable } from './key_table.ts';
 import type { ReplayStore } from './replay_store.ts';
+import { msg, type StructuredMessage } from '../../../../base/message.ts';
 
 /** Why an answer is not the store's. */
 export interface Clash {
@@ -24,7 +25,7 @@ export interface Clash {
   /** ... up to this one. */
   readonly until: number;
   /** A clause: `at revision 7 x is "b", written at revision 5`. */
-  readonly text: string;
+  readonly text: StructuredMessage;
 }
 
 /** Compares what reads told with the state of a store, and says what is wrong with them. */
@@ -42,7 +43,7 @@ export class Reads {
     this.leases = leases;
   }
 
-  fail(key: number, from: number, text: string, until = Infinity): false {
+  fail(key: number, from: number, text: StructuredMessage, until = Infinity): false {
     this.clash = { key, from, until, text };
     return false;
   }
@@ -87,7 +88,15 @@ export class Reads {
 
   /** `shown`: all that a limit may have cut. */
   private wrongMore(shown: number, more: boolean): false {
-    const text = `at revision ${this.revision} ${keys(shown)} to show, and it says that there ${more ? 'are' : 'are no'} more`;
+    const text = msg(
+      'store/wrong-more-flag',
+      'at revision {revision} {keys} to show, and it says that there {claim} more',
+      {
+        revision: this.revision,
+        keys: keys(shown),
+        claim: more ? msg('store/are', 'are') : msg('store/are-no', 'are no'),
+      },
+    );
     return this.fail(-1, 0, text);
   }
 
@@ -114,7 +123,9 @@ export class Reads {
           return this.fail(
             id,
             store.lastSure[id] as number,
-            `${this.stateAt(table.keys[id] as ByteString, id)}, and it is not in the answer`,
+            msg('store/missing-key', '{state}, and it is not in the answer', {
+              state: this.stateAt(table.keys[id] as ByteString, id),
+            }),
           );
         }
         if (!this.pair(pair, id, request.keys_only === true)) return false;
@@ -126,13 +137,21 @@ export class Reads {
       return this.fail(
         -1,
         sureFrom,
-        `${keys(found)} in it at revision ${this.revision}, and it answers with ${kvs.length}`,
+        msg('store/wrong-length', '{keys} in it at revision {revision}, and it answers with {length}', {
+          keys: keys(found),
+          revision: this.revision,
+          length: kvs.length,
+        }),
       );
     if (count !== undefined && count !== found)
       return this.fail(
         -1,
         sureFrom,
-        `${keys(found)} in it at revision ${this.revision}, and it counts ${count}`,
+        msg('store/wrong-count', '{keys} in it at revision {revision}, and it counts {count}', {
+          keys: keys(found),
+          revision: this.revision,
+          count,
+        }),
       );
     const isCut = limit > 0 && found > limit;
     return more === undefined || more === isCut || this.wrongMore(found, more);
@@ -150,17 +169,36 @@ export class Reads {
       if (store.mod[id] !== 0) existing++;
     });
     const at = misplaced(request, kvs, wanted, table, store);
-    const state = `at revision ${this.revision} ${keys(existing)} in it`;
+    const state = msg('store/range-size', 'at revision {revision} {keys} in it', {
+      revision: this.revision,
+      keys: keys(existing),
+    });
     if (at >= 0)
       return this.fail(
         -1,
         0,
-        `${state}, and ${toText((kvs[at] as Pair).key)} can't be the ${place(at)} that it shows`,
+        msg('store/wrong-position', "{state}, and {key} can't be the {position} that it shows", {
+          state,
+          key: toText((kvs[at] as Pair).key),
+          position: place(at),
+        }),
       );
     if (kvs.length !== shown)
-      return this.fail(-1, 0, `${state}, of which it shows ${shown}, and it answers with ${kvs.length}`);
+      return this.fail(
+        -1,
+        0,
+        msg('store/wrong-page-length', '{state}, of which it shows {shown}, and it answers with {length}', {
+          state,
+          shown,
+          length: kvs.length,
+        }),
+      );
     if (count !== undefined && count !== existing)
-      return this.fail(-1, 0, `${state}, and it counts ${count}`);
+      return this.fail(
+        -1,
+        0,
+        msg('store/wrong-page-count', '{state}, and it counts {count}', { state, count }),
+      );
     const isCut = shown > 0 && wanted.length > shown;
     if (more !== undefined && more !== isCut) return this.wrongMore(wanted.length, more);
     return kvs.every((pair) => this.pair(pair, table.find(pair.key), request.keys_only === true));
@@ -170,10 +208,22 @@ export class Reads {
     const { store } = this;
     const name = this.table.keys[id] as ByteString;
     if (pair.key !== name)
-      return this.fail(-1, 0, `it answers with the key ${toText(pair.key)}, which is not the one asked for`);
+      return this.fail(
+        -1,
+        0,
+        msg('store/wrong-key', 'it answers with the key {key}, which is not the one asked for', {
+          key: toText(pair.key),
+        }),
+      );
     // No state has to do with it.
     if (keysOnly && pair.value !== '')
-      return this.fail(-1, Infinity, `it shows the value of ${toText(name)}, and was asked for keys only`);
+      return this.fail(
+        -1,
+        Infinity,
+        msg('store/unexpected-value', 'it shows the value of {key}, and was asked for keys only', {
+          key: toText(name),
+        }),
+      );
     if (
       (pair.mod_revision !== undefined && pair.mod_revision !== store.mod[id]) ||
       (!keysOnly && pair.value !== store.value[id])
@@ -186,12 +236,20 @@ export class Reads {
     if (pair.create_revision !== undefined && pair.create_revision !== store.create[id]) {
       // Whatever was before both of them, one of them would still be wrong.
       const from = Math.min(pair.create_revision, store.create[id] as number) - 1;
-      const text = `at revision ${this.revision} ${toText(name)} was created at revision ${store.create[id]}`;
+      const text = msg(
+        'store/create-revision',
+        'at revision {revision} {key} was created at revision {createRevision}',
+        { revision: this.revision, key: toText(name), createRevision: store.create[id] ?? null },
+      );
       return this.fail(id, from, text, this.untilLast(pair, id));
     }
     if (pair.version !== undefined && pair.version !== store.version[id]) {
       const from = pair.create_revision === undefined ? 0 : pair.create_revision - 1;
-      const text = `at revision ${this.revision} ${toText(name)} has version ${store.version[id]}`;
+      const text = msg('store/version', 'at revision {revision} {key} has version {version}', {
+        revision: this.revision,
+        key: toText(name),
+        version: store.version[id] ?? null,
+      });
       return this.fail(id, from, text, this.untilLast(pair, id));
     }
     if (pair.lease !== undefined && this.leases.find(pair.lease) !== store.lease[id]) {
@@ -199,7 +257,14 @@ export class Reads {
       return this.fail(
         id,
         0,
-        `at revision ${this.revision} ${toText(name)} has ${lease === undefined ? 'no lease' : `lease ${lease}`}`,
+        msg('store/key-lease', 'at revision {revision} {key} has {lease}', {
+          revision: this.revision,
+          key: toText(name),
+          lease:
+            lease === undefined
+              ? msg('lease/none', 'no lease')
+              : msg('lease/id', 'lease {lease}', { lease: String(lease) }),
+        }),
       );
     }
     return true;
@@ -214,21 +279,38 @@ export class Reads {
     const exists = this.store.mod[id] !== 0;
     if (pair === null ? !exists : exists && this.pair(pair, id, false)) return true;
     const name = this.table.keys[id] as ByteString;
-    return this.fail(id, 0, `right before revision ${this.revision} ${this.stateOf(name, id)}`);
+    return this.fail(
+      id,
+      0,
+      msg('store/state-before', 'right before revision {revision} {state}', {
+        revision: this.revision,
+        state: this.stateOf(name, id),
+      }),
+    );
   }
 
-  stateAt(name: ByteString, id: number): string {
-    return `at revision ${this.revision} ${this.stateOf(name, id)}`;
+  stateAt(name: ByteString, id: number): StructuredMessage {
+    return msg('store/state-at', 'at revision {revision} {state}', {
+      revision: this.revision,
+      state: this.stateOf(name, id),
+    });
   }
 
-  stateOf(name: ByteString, id: number): string {
-    if (id < 0 || this.store.mod[id] === 0) return `${toText(name)} is absent`;
-    return `${toText(name)} is ${quoted(this.store.value[id] as ByteString)}, written at revision ${this.store.mod[id]}`;
+  stateOf(name: ByteString, id: number): StructuredMessage {
+    if (id < 0 || this.store.mod[id] === 0)
+      return msg('store/key-absent', '{key} is absent', { key: toText(name) });
+    return msg('store/key-value', '{key} is {value}, written at revision {revision}', {
+      key: toText(name),
+      value: quoted(this.store.value[id] as ByteString),
+      revision: this.store.mod[id] ?? null,
+    });
   }
 }
 
-export function keys(count: number): string {
-  return count === 1 ? 'there is 1 key' : `there are ${count} keys`;
+export function keys(count: number): StructuredMessage {
+  return count === 1
+    ? msg('store/one-key', 'there is 1 key')
+    : msg('store/keys', 'there are {count} keys', { count });
 }
 
 function place(at: number): string {

@@ -30,6 +30,7 @@ import { type Columns, Plain, Role } from './columns.ts';
 import type { KeyTable, LeaseTable } from './key_table.ts';
 import { keys, Reads } from './reads.ts';
 import type { ReplayStore } from './replay_store.ts';
+import { msg, type StructuredMessage } from '../../../../base/message.ts';
 
 /** Whether a compare holds for one key of the store; -1: one that nobody ever wrote. */
 function holdsFor(compare: Compare, id: number, store: ReplayStore, leases: LeaseTable): boolean {
@@ -164,7 +165,14 @@ export class Replay {
   }
 
   private answeredAs(request: EtcdRequest, response: EtcdResponse): false {
-    return this.reads.fail(-1, 0, `a ${kindText(request)} is answered as a ${kindText(response)}`);
+    return this.reads.fail(
+      -1,
+      0,
+      msg('store/wrong-response-kind', 'a {request} is answered as a {response}', {
+        request: kindText(request),
+        response: kindText(response),
+      }),
+    );
   }
 
   /** A read of a certain revision: its answer is compared when the replay is there (`runPast`). */
@@ -183,14 +191,25 @@ export class Replay {
     const id = known >= 0 ? known : this.table.find(key);
     const isNew = keepsSomething(request) && store.mod[id] === 0;
     if (isNew) {
-      const text = `right before revision ${this.revision} ${toText(key)} is absent, so that there is nothing to keep`;
+      const text = msg(
+        'store/nothing-to-keep',
+        'right before revision {revision} {key} is absent, so that there is nothing to keep',
+        { revision: this.revision, key: toText(key) },
+      );
       return this.reads.fail(id, store.lastSure[id] as number, text);
     }
     const number =
       request.ignore_lease === true ? (store.lease[id] as number) : this.leases.find(request.lease);
     if (number >= 0 && !this.isAlive(number)) {
-      const state = `lease ${this.leases.leases[number]} ${this.leaseState(number)}`;
-      return this.reads.fail(-1, 0, `${state} at revision ${this.revision}`);
+      const state = msg('lease/state', 'lease {lease} {state}', {
+        lease: String(this.leases.leases[number]),
+        state: this.leaseState(number),
+      });
+      return this.reads.fail(
+        -1,
+        0,
+        msg('store/lease-state-at', '{state} at revision {revision}', { state, revision: this.revision }),
+      );
     }
     const found = answer === null ? undefined : pairBefore(answer, request.prev_kv);
     if (found !== undefined && !this.reads.previous(id, found)) return false;
@@ -206,10 +225,12 @@ export class Replay {
     return this.leases.possiblyGranted(lease, this.revision) > (this.store.ended[lease] as number);
   }
 
-  private leaseState(lease: number): string {
-    if ((this.store.ended[lease] as number) > 0) return 'had been revoked';
+  private leaseState(lease: number): StructuredMessage {
+    if ((this.store.ended[lease] as number) > 0) return msg('lease/revoked', 'had been revoked');
     const isGranted = this.leases.possiblyGranted(lease, Infinity) > 0;
-    return isGranted ? 'was not granted yet' : 'was granted by nobody';
+    return isGranted
+      ? msg('lease/not-yet-granted', 'was not granted yet')
+      : msg('lease/never-granted', 'was granted by nobody');
   }
 
   private deleteRange(request: DeleteRangeRequest, answer: DeleteRangeAnswer | null): boolean {
@@ -233,7 +254,11 @@ export class Replay {
     return this.reads.fail(
       key,
       sureFrom,
-      `${answer.deleted} deleted, but ${keys(deleted)} in it at revision ${this.revision}`,
+      msg('store/wrong-delete-count', '{deleted} deleted, but {keys} in it at revision {revision}', {
+        deleted: answer.deleted,
+        keys: keys(deleted),
+        revision: this.revision,
+      }),
     );
   }
 
@@ -274,7 +299,10 @@ export class Replay {
       return this.reads.fail(
         -1,
         0,
-        `it has ${operations.length} operations and ${answer.responses.length} results`,
+        msg('store/wrong-result-count', 'it has {operations} operations and {responses} results', {
+          operations: operations.length,
+          responses: answer.responses.length,
+        }),
       );
     }
     for (let i = 0; i < operations.length; i++) {
@@ -292,17 +320,25 @@ export class Replay {
 
   private comparedWrongly(request: TxnRequest, succeeded: boolean): boolean {
     const { store, table } = this;
-    const verb = succeeded ? 'hold' : 'do not hold';
+    const verb = succeeded ? msg('store/compares-hold', 'hold') : msg('store/compares-fail', 'do not hold');
     // All compares are decided before anything changes: what the store has now is not what they saw.
     if (this.changed) {
       return this.reads.fail(
         -1,
         0,
-        `the compares of a txn in it ${verb} right before revision ${this.revision}`,
+        msg('store/nested-compares', 'the compares of a txn in it {verb} right before revision {revision}', {
+          verb,
+          revision: this.revision,
+        }),
       );
     }
     const odd = succeeded ? request.compare[0] : request.compare.find((compare) => !this.compare(compare));
-    if (odd === undefined) return this.reads.fail(-1, 0, 'it compares nothing, so that it must succeed');
+    if (odd === undefined)
+      return this.reads.fail(
+        -1,
+        0,
+        msg('store/empty-compare', 'it compares nothing, so that it must succeed'),
+      );
     let from = this.revision;
     for (const compare of request.compare) {
       table.visit(compare.key, compare.range_end, (id) => {
@@ -317,7 +353,11 @@ export class Replay {
     return this.reads.fail(
       only ? table.find(odd.key) : -1,
       from,
-      `its compares ${verb}: right before revision ${this.revision} ${state}`,
+      msg('store/compares', 'its compares {verb}: right before revision {revision} {state}', {
+        verb,
+        revision: this.revision,
+        state,
+      }),
     );
   }
 

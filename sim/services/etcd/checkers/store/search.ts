@@ -20,13 +20,14 @@ import { Replay } from './replay.ts';
 import { ReplayStore } from './replay_store.ts';
 import type { Slots } from './slots.ts';
 import type { Watched } from './watched.ts';
+import { msg, type StructuredMessage } from '../../../../base/message.ts';
 
 interface StoreClash {
   /** The operation whose answer can't be; -1 if a slot can't be filled, or a watcher told it. */
   readonly operation: number;
   /** Counted from the initial revision. */
   readonly slot: number;
-  readonly text: string;
+  readonly text: StructuredMessage | null;
   /** About one key, else null. */
   readonly key: ByteString | null;
 }
@@ -177,7 +178,11 @@ export class StoreSearch {
     // Puts are the same in every order: if a watcher missed them, that is for the checks of watches to say.
     const hasDeleted = store.keysChangedSince(mark).some((key) => store.mod[key] === 0);
     if (!hasDeleted || watched.agree(slot + slots.initial, store, mark)) return null;
-    return { ...about('a watcher heard of other changes'), operation: -1, slot };
+    return {
+      ...about(msg('store/watched-other-changes', 'a watcher heard of other changes')),
+      operation: -1,
+      slot,
+    };
   }
 
   /** What fills an open slot led to a contradiction: takes over whose fault that was, but for the slot itself. The store is as before the slot. */
@@ -230,7 +235,7 @@ export class StoreSearch {
       return null;
     }
     if (list.length === 0 || this.clash === null) {
-      this.clash = { operation: -1, slot: slots.open[index] as number, text: '', key: null };
+      this.clash = { operation: -1, slot: slots.open[index] as number, text: null, key: null };
       this.tried = list;
     }
     return this.blameAt(index);
@@ -558,8 +563,19 @@ class Answers {
     if (outcome.status !== 'ok') return null;
     if (replay.run(input, outcome.output, s + slots.initial, sure, key)) {
       if (replay.changed === sure) return null;
-      const text = sure ? 'it is said to have changed the store, which it does not' : 'it changes the store';
-      return this.wrong(i, s, about(`${text} at revision ${s + slots.initial}`));
+      const text = sure
+        ? msg('store/no-change', 'it is said to have changed the store, which it does not')
+        : msg('store/unexpected-change', 'it changes the store');
+      return this.wrong(
+        i,
+        s,
+        about(
+          msg('store/change-at', '{change} at revision {revision}', {
+            change: text,
+            revision: s + slots.initial,
+          }),
+        ),
+      );
     }
     return this.wrong(i, s, replay.reads.clash as Clash);
   }
@@ -573,12 +589,23 @@ class Answers {
     const name = plan.leases.leases[lease];
     const ended = store.ended[lease] as number;
     if (plan.leases.possiblyGranted(lease, revision + 1) <= ended) {
-      const state = ended > 0 ? 'had been revoked before' : 'was not granted yet';
-      return this.wrong(i, s, about(`lease ${name} ${state}`));
+      const state =
+        ended > 0
+          ? msg('lease/revoked-earlier', 'had been revoked before')
+          : msg('lease/not-yet-granted', 'was not granted yet');
+      return this.wrong(
+        i,
+        s,
+        about(msg('lease/state', 'lease {lease} {state}', { lease: String(name), state })),
+      );
     }
     if (store.hasKeys(lease)) {
       const key = toText(plan.table.keys[store.firstKey(lease)] as ByteString);
-      const text = `at revision ${revision} lease ${name} has the key ${key}, so that it must make a revision of its own`;
+      const text = msg(
+        'store/revoke-needs-revision',
+        'at revision {revision} lease {lease} has the key {key}, so that it must make a revision of its own',
+        { revision, lease: String(name), key },
+      );
       return this.wrong(i, s, about(text));
     }
     // It may have been granted at this very revision.
@@ -592,6 +619,6 @@ class Answers {
 }
 
 /** About no key in particular. */
-function about(text: string): Clash {
+function about(text: StructuredMessage): Clash {
   return { key: -1, from: 0, until: Infinity, text };
 }

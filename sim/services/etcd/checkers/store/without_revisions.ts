@@ -22,10 +22,15 @@ import {
   type RangeAnswer,
   type TxnAnswer,
 } from '../history/etcd_history.ts';
-import { type CheckOptions, judgeHistory, type LinearizabilityReport } from '../../../../checkers/linearizability/check.ts';
+import {
+  type CheckOptions,
+  judgeHistory,
+  type LinearizabilityReport,
+} from '../../../../checkers/linearizability/check.ts';
 import { impossible, type Model } from '../../../../checkers/linearizability/model.ts';
 import { hasWritten, mayWrite } from './columns.ts';
 import { KeyTable } from './key_table.ts';
+import { msg } from '../../../../base/message.ts';
 
 /**
  * Judges a history of the store by values, where answers carry no revisions: keys that some operation touches together are one
@@ -150,8 +155,10 @@ const storeModel: Model<StoreState, EtcdRequest, EtcdResponse> = {
   describe: (input, output) => requestText(input) + (output === undefined ? '' : responseText(input, output)),
   describeState: (state) =>
     state.size === 0
-      ? 'the store is empty'
-      : `the store holds ${[...state].map(([key, { value }]) => `${toText(key)} = ${quoted(value)}`).join(', ')}`,
+      ? msg('state/store-empty', 'the store is empty')
+      : msg('state/store', 'the store holds {pairs}', {
+          pairs: [...state].map(([key, { value }]) => `${toText(key)} = ${quoted(value)}`).join(', '),
+        }),
 };
 
 /** The state after a request, null if the answer is wrong. `before`: the state that compares look at. */

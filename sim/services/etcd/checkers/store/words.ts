@@ -2,6 +2,8 @@
 import { requestText, responseText } from '../history/call_words.ts';
 import { type EtcdOperation, revisionOf } from '../history/etcd_history.ts';
 import { spanText, type TimeText } from '../../../../checkers/linearizability/report.ts';
+import { msg, type StructuredMessage } from '../../../../base/message.ts';
+import { withSuffix } from '../../../../checkers/history/messages.ts';
 
 export class StoreWords {
   readonly time: TimeText;
@@ -11,25 +13,46 @@ export class StoreWords {
   }
 
   /** `get(x) = "2" by c3` */
-  name({ input, outcome, process, client }: EtcdOperation): string {
+  name({ input, outcome, process, client }: EtcdOperation): StructuredMessage {
     const answer = outcome.status === 'ok' ? responseText(input, outcome.output) : '';
-    return `${requestText(input)}${answer} by ${client ?? `client ${process}`}`;
+    return msg('history/etcd-operation', '{request}{response} by {client}', {
+      request: requestText(input),
+      response: answer,
+      client: client ?? msg('history/client', 'client {process}', { process }),
+    });
   }
 
   /** `get(x) = "2" by c3, from 300 ms to 310 ms, at revision 7` */
-  line(operation: EtcdOperation): string {
+  line(operation: EtcdOperation): StructuredMessage {
     const { outcome, callNs, returnNs } = operation;
     const name = this.name(operation);
-    const start = `${name}, from ${this.time(callNs)}`;
-    if (outcome.status === 'fail') return `${start}, refused without effect`;
+    const start = msg('history/operation-start', '{operation}, from {time}', {
+      operation: name,
+      time: this.time(callNs),
+    });
+    if (outcome.status === 'fail')
+      return msg('history/operation-failed', '{operation}, refused without effect', { operation: start });
     if (outcome.status === 'unknown')
-      return `${start}, outcome unknown: it may have taken effect at any time after that`;
+      return msg(
+        'history/operation-unknown',
+        '{operation}, outcome unknown: it may have taken effect at any time after that',
+        { operation: start },
+      );
     const revision = revisionOf(outcome.output);
-    const answered = returnNs === null ? start : `${name}, ${spanText(this.time, callNs, returnNs)}`;
-    return `${answered}${revision === undefined ? '' : `, at revision ${revision}`}`;
+    const answered =
+      returnNs === null
+        ? start
+        : msg('history/operation-interval', '{operation}, {interval}', {
+            operation: name,
+            interval: spanText(this.time, callNs, returnNs),
+          });
+    return withSuffix(
+      answered,
+      revision === undefined ? '' : msg('history/at-revision', ', at revision {revision}', { revision }),
+    );
   }
 
-  returned({ returnNs }: EtcdOperation): string {
-    return returnNs === null ? 'an unknown time' : this.time(returnNs);
+  returned({ returnNs }: EtcdOperation): StructuredMessage {
+    return returnNs === null ? msg('history/unknown-time', 'an unknown time') : this.time(returnNs);
   }
 }

@@ -10,7 +10,7 @@
  * Where none can have done it, the event is an invention.
  */
 import { nsPerSecond } from '../../../../../core/limits.ts';
-import type { Guarantee, TimeText } from '../../../../checkers/linearizability/report.ts';
+import type { TimeText } from '../../../../checkers/linearizability/report.ts';
 import {
   cleanPath,
   nameInOrder,
@@ -21,6 +21,8 @@ import {
   type V2WatchEvent,
   type WatchedEvent,
 } from './operation.ts';
+import { msg, type StructuredMessage, type PendingMessage } from '../../../../base/message.ts';
+import type { Property } from '../../../../trace/violation.ts';
 
 interface Settled {
   /** The operations, with what events tell of them. */
@@ -91,7 +93,15 @@ function resolve(
   }
   for (const { watched, possible } of open) {
     if (possible.length > 0) continue;
-    violations.push(violation('truthful', watched, time, 'which nobody asked for'));
+    violations.push(
+      violation('truthful', watched, time, (context) =>
+        msg(
+          'v2/unrequested-change',
+          'watch of {client} on {key}: it heard of {event}, which nobody asked for, at {time}',
+          context,
+        ),
+      ),
+    );
   }
   return owners;
 }
@@ -173,17 +183,30 @@ function expiry(
       ({ input, outcome }) => input.kind === 'createInOrder' && outcome.status === 'unknown',
     );
     if (possible.length > 0 || nameless) return null;
-    return violation('expiry', watched, time, 'but nobody gave it a time to live that was over');
+    return violation('expiry', watched, time, (context) =>
+      msg(
+        'v2/unexpected-expiry',
+        'watch of {client} on {key}: it heard of {event}, but nobody gave it a time to live that was over, at {time}',
+        context,
+      ),
+    );
   }
   if (giver.input.ttl === undefined) {
-    return violation('expiry', watched, time, `but what index ${index} made has no time to live`);
+    return violation('expiry', watched, time, (context) =>
+      msg(
+        'v2/expiry-without-ttl',
+        'watch of {client} on {key}: it heard of {event}, but what index {index} made has no time to live, at {time}',
+        { ...context, index: index ?? null },
+      ),
+    );
   }
   if (endNs(giver) > watched.event.atNs) {
-    return violation(
-      'expiry',
-      watched,
-      time,
-      `but what index ${index} made had its time until ${time(endNs(giver))}`,
+    return violation('expiry', watched, time, (context) =>
+      msg(
+        'v2/early-expiry',
+        'watch of {client} on {key}: it heard of {event}, but what index {index} made had its time until {deadline}, at {time}',
+        { ...context, index: index ?? null, deadline: time(endNs(giver)) },
+      ),
     );
   }
   return giver;
@@ -207,14 +230,19 @@ function violation(
   guarantee: V2WatchGuarantee,
   { watch, event }: WatchedEvent,
   time: TimeText,
-  what: string,
+  what: PendingMessage<'client' | 'key' | 'event' | 'time'>,
 ): V2WatchViolation {
   return {
     guarantee,
     watch: watch.id,
     index: event.index,
-    sentence: `watch of ${watch.client} on ${cleanPath(watch.key)}: it heard of ${eventWords(event)}, ${what}, at ${time(event.atNs)}`,
-    lines: [],
+    ...what({
+      client: watch.client,
+      key: cleanPath(watch.key),
+      event: eventWords(event),
+      time: time(event.atNs),
+    }),
+    details: [],
     atNs: event.atNs,
   };
 }
@@ -333,19 +361,22 @@ function actionOf(kind: Exclude<V2Operation['input']['kind'], 'get'>): V2Action 
 }
 
 /** In which part what an event tells differs from what is known of its index; null: they agree. */
-export function difference(event: V2WatchEvent, known: KnownChange): string | null {
-  if (event.action !== known.action) return `a ${known.action}`;
-  if (cleanPath(event.node.key) !== known.key) return `a change of ${known.key}`;
+export function difference(event: V2WatchEvent, known: KnownChange): StructuredMessage | string | null {
+  if (event.action !== known.action) return msg('v2/action', 'a {action}', { action: known.action });
+  if (cleanPath(event.node.key) !== known.key)
+    return msg('v2/change-of-key', 'a change of {key}', { key: known.key });
   const node = nodeDifference(event.node, known.node);
   if (node !== null) return node;
   const { prevNode } = event;
   if (prevNode === undefined || known.prevNode === undefined) return null;
   if (prevNode === null || known.prevNode === null) {
     if (prevNode === known.prevNode) return null;
-    return known.prevNode === null ? 'nothing there before' : 'another node there before';
+    return known.prevNode === null
+      ? msg('v2/no-previous-node', 'nothing there before')
+      : msg('v2/other-previous-node', 'another node there before');
   }
   const before = nodeDifference(prevNode, known.prevNode);
-  return before === null ? null : `${before} before`;
+  return before === null ? null : msg('v2/previous-node', '{difference} before', { difference: before });
 }
 
 function nodeDifference(heard: V2NodeView, known: V2NodeView): string | null {
@@ -356,63 +387,67 @@ function nodeDifference(heard: V2NodeView, known: V2NodeView): string | null {
   return null;
 }
 
-export function eventWords({ action, node, index }: V2WatchEvent): string {
+export function eventWords({ action, node, index }: V2WatchEvent): StructuredMessage {
   return words(action, node.key, node.value, index);
 }
 
-export function changeWords({ action, key, node, index }: KnownChange): string {
+export function changeWords({ action, key, node, index }: KnownChange): StructuredMessage {
   return words(action, key, node.value, index);
 }
 
 /** `set(/a, "x") of index 7` */
-function words(action: string, key: string, value: string | undefined, index: number): string {
-  return `${action}(${key}${value === undefined ? '' : `, ${JSON.stringify(value)}`}) of index ${index}`;
+function words(action: string, key: string, value: string | undefined, index: number): StructuredMessage {
+  return msg('v2/change', '{action}({key}{value}) of index {index}', {
+    action,
+    key,
+    value: value === undefined ? '' : `, ${JSON.stringify(value)}`,
+    index,
+  });
 }
 
 /** What the v2 API promises those who wait for changes (etcd: v2 API, "Waiting for a change" and "Watch from cleared event index"). */
 export const v2WatchGuarantees = {
   filter: {
-    name: 'v2 watch: filter',
+    id: 'v2-watch/filter',
     guarantee:
       'A watcher hears of its key, of keys below if it asked for that, and of the end of a directory above; never of hidden keys below or of a refresh.',
   },
   notBefore: {
-    name: 'v2 watch: nothing before the index',
+    id: 'v2-watch/start-index',
     guarantee: 'A watcher hears of no change before the index that it asked for, or before it began.',
   },
   ordered: {
-    name: 'v2 watch: ordered',
+    id: 'v2-watch/ordered',
     guarantee:
       'Events come in the order of their indexes, each once, and just one where no stream was asked for.',
   },
   reliable: {
-    name: 'v2 watch: reliable',
+    id: 'v2-watch/reliable',
     guarantee:
       'The first event is the first matching change from the index on, and a stream leaves out none of those that follow.',
   },
   truthful: {
-    name: 'v2 watch: truthful',
+    id: 'v2-watch/truthful',
     guarantee:
       'An event tells what was done at its index: who asked for it, to which node, and what was there before.',
   },
   window: {
-    name: 'v2 watch: history window',
+    id: 'v2-watch/history-window',
     guarantee:
       'Error 401 comes if and only if the index lies before the last 1,000 events, so that no loss goes unnoticed.',
   },
   expiry: {
-    name: 'v2 watch: expiry',
+    id: 'v2-watch/expiry',
     guarantee: 'What expires had a time to live, and it was over.',
   },
-} as const satisfies Record<string, Guarantee>;
+} as const satisfies Record<string, Property>;
 
 export type V2WatchGuarantee = keyof typeof v2WatchGuarantees;
 
-export interface V2WatchViolation {
+export interface V2WatchViolation extends StructuredMessage {
   readonly guarantee: V2WatchGuarantee;
   readonly watch: number;
   readonly index: number;
-  readonly sentence: string;
-  readonly lines: readonly string[];
+  readonly details: readonly StructuredMessage[];
   readonly atNs: number;
 }

@@ -12,7 +12,7 @@ import {
   span,
   statusOf,
   timesOf,
-} from '../../../../checkers/recipes/recipe.ts';
+} from '../../../../checkers/objects/recipe_form.ts';
 import { v2WatchGuarantees } from './evidence.ts';
 import {
   v2Actions,
@@ -25,6 +25,7 @@ import {
 } from './operation.ts';
 import { v2Guarantee } from './store.ts';
 import { checkV2History, type V2History, type V2HistoryOptions } from './watches.ts';
+import { summaryOf } from '../../../../checkers/history/messages.ts';
 
 const requestFields = ['key', 'value', 'dir', 'recursive', 'prevValue', 'prevIndex', 'ttl', 'stale'];
 const fieldsKnown = [
@@ -78,11 +79,11 @@ export const v2Recipes: readonly RecipeForm[] = [v2Form];
 
 function judgedWithWatches(history: V2History, options: V2HistoryOptions): JudgedForm {
   const { verdict, checks, violations, store } = checkV2History(history, options);
-  const ofWatches = violations.map(({ guarantee, sentence, lines, index, watch }) => ({
-    check: v2WatchGuarantees[guarantee].name,
-    sentence,
-    lines,
-    data: { guarantee, watch, index, sentence },
+  const ofWatches = violations.map((each) => ({
+    id: v2WatchGuarantees[each.guarantee].id,
+    ...summaryOf(each),
+    details: each.details,
+    data: { guarantee: each.guarantee, watch: each.watch, index: each.index },
   }));
   const ofStore = judgedBySearch(store);
   return { verdict, violations: [...ofStore.violations, ...ofWatches], more: ofStore.more, checks };

@@ -17,7 +17,6 @@ import {
   undecided,
 } from '../../../../checkers/linearizability/check.ts';
 import { impossible, type Model } from '../../../../checkers/linearizability/model.ts';
-import { plural } from '../../../../checkers/linearizability/report.ts';
 import {
   cleanPath,
   nameInOrder,
@@ -29,9 +28,11 @@ import {
   type V2Response,
   type WatchedEvent,
 } from './operation.ts';
+import { msg } from '../../../../base/message.ts';
+import { counted } from '../../../../checkers/history/messages.ts';
 
 export const v2Guarantee = {
-  name: 'v2 store',
+  id: 'v2/linearizability',
   guarantee:
     'All answers are those of one order of the operations; every change has an index of its own that grows, compares see what is there, nothing expires before its time (etcd: v2 API, atomic operations and quorum reads).',
 } as const;
@@ -57,8 +58,11 @@ export function checkV2(
   );
   const report = judgeHistory(operations, v2Model, { ...options, guarantee: v2Guarantee });
   if (report.verdict === 'violation' && relevant.some(isNameless))
-    return undecided(report, 'nobody knows the name that a createInOrder without an answer made');
-  const detail = plural(relevant.length, 'operation');
+    return undecided(
+      report,
+      msg('v2/unknown-created-name', 'nobody knows the name that a createInOrder without an answer made'),
+    );
+  const detail = counted(relevant.length, 'operation');
   return { ...report, checks: report.checks.map((check) => ({ ...check, detail })) };
 }
 
@@ -345,8 +349,13 @@ export const v2Model = {
     describeInput(request) + (response === undefined ? '' : describeOutput(request, response)),
   describeState: ({ index, nodes }) =>
     nodes.size === 0
-      ? 'the store is empty'
-      : `the store at index ${index} holds ${[...nodes].map(([path, { value }]) => (value === null ? path : `${path} = ${JSON.stringify(value)}`)).join(', ')}`,
+      ? msg('state/store-empty', 'the store is empty')
+      : msg('state/v2-store', 'the store at index {index} holds {nodes}', {
+          index,
+          nodes: [...nodes]
+            .map(([path, { value }]) => (value === null ? path : `${path} = ${JSON.stringify(value)}`))
+            .join(', '),
+        }),
 } satisfies Model<V2State, V2Request, V2Response>;
 
 function nameOf({ key, owner }: V2Request, node: V2NodeView | null, index: number): string {

@@ -7,11 +7,9 @@
  */
 import type { CheckOptions, LinearizabilityReport } from '../../../../checkers/linearizability/check.ts';
 import {
-  countText,
   type HistoryCheck,
-  milliseconds,
-  plural,
   type TimeText,
+  virtualTime,
 } from '../../../../checkers/linearizability/report.ts';
 import {
   changeWords,
@@ -34,6 +32,8 @@ import {
   type V2WatchEvent,
 } from './operation.ts';
 import { checkV2 } from './store.ts';
+import { msg, type PendingMessage } from '../../../../base/message.ts';
+import { counted, groupedCount } from '../../../../checkers/history/messages.ts';
 
 export interface V2History {
   readonly operations: readonly V2Operation[];
@@ -61,7 +61,7 @@ export interface V2HistoryReport {
  */
 export function checkV2History(
   { operations, watches }: V2History,
-  { clockErrorNs = 0, settled = 0, time = milliseconds, ...budget }: V2HistoryOptions,
+  { clockErrorNs = 0, settled = 0, time = virtualTime, ...budget }: V2HistoryOptions,
 ): V2HistoryReport {
   const changes = new KnownChanges(operations, watches);
   const found = settle(operations, changes, { clockErrorNs, time });
@@ -84,13 +84,22 @@ function watchChecks(
 ): readonly HistoryCheck[] {
   let events = 0;
   for (const watch of watches) events += watch.events.length;
-  const seen = `${plural(events, 'event')} of ${watches.length === 1 ? '1 watch' : `${countText(watches.length)} watches`}`;
+  const seen = msg('v2/watch-events', '{events} of {watches}', {
+    events: counted(events, 'event'),
+    watches:
+      watches.length === 1
+        ? msg('watch/one', '1 watch')
+        : msg('watch/count', '{count} watches', { count: groupedCount(watches.length) }),
+  });
   return (Object.keys(v2WatchGuarantees) as V2WatchGuarantee[]).map((guarantee): HistoryCheck => {
     const broken = violations.filter((each) => each.guarantee === guarantee).length;
     return {
       ...v2WatchGuarantees[guarantee],
       status: broken > 0 ? 'violated' : 'passed',
-      detail: broken > 0 ? `${seen}; broken ${plural(broken, 'time')}` : seen,
+      detail:
+        broken > 0
+          ? msg('v2/watch-violations', '{seen}; broken {times}', { seen, times: counted(broken, 'time') })
+          : seen,
     };
   });
 }
@@ -135,21 +144,43 @@ class V2WatchReader {
     return this.atEnd();
   }
 
-  private fail(guarantee: V2WatchGuarantee, index: number, atNs: number, what: string): V2WatchViolation {
+  private fail(
+    guarantee: V2WatchGuarantee,
+    index: number,
+    atNs: number,
+    what: PendingMessage<'watch' | 'time'>,
+  ): V2WatchViolation {
     const { watch, options } = this;
     const { id, client, key, waitIndex, recursive, events } = watch;
-    const since = waitIndex > 0 ? ` from index ${waitIndex}` : '';
-    const name = `watch of ${client} on ${key}${recursive ? ' and below' : ''}${since}`;
+    const since = waitIndex > 0 ? msg('v2/from-index', ' from index {waitIndex}', { waitIndex }) : '';
+    const name = msg('v2/watch', 'watch of {client} on {key}{scope}{since}', {
+      client,
+      key,
+      scope: recursive ? msg('v2/recursive', ' and below') : '',
+      since,
+    });
     const near = events.filter((each) => Math.abs(each.index - index) <= around);
     const known = this.changes.at(index);
     return {
       guarantee,
       watch: id,
       index,
-      sentence: `${name}: ${what}, at ${options.time(atNs)}`,
-      lines: [
-        ...near.map((each) => `  it heard of ${eventWords(each)}, at ${options.time(each.atNs)}`),
-        ...(known === null ? [] : [`  at index ${index} the store did ${changeWords(known)}`]),
+      ...what({ watch: name, time: options.time(atNs) }),
+      details: [
+        ...near.map((each) =>
+          msg('v2/received-event', '  it heard of {each}, at {time}', {
+            each: eventWords(each),
+            time: options.time(each.atNs),
+          }),
+        ),
+        ...(known === null
+          ? []
+          : [
+              msg('v2/store-change', '  at index {index} the store did {change}', {
+                index,
+                change: changeWords(known),
+              }),
+            ]),
       ],
       atNs,
     };
@@ -161,17 +192,33 @@ class V2WatchReader {
     if (refused !== null && refused !== V2Error.eventIndexCleared) return null;
     const atNs = returnNs ?? callNs;
     if (refused !== null && waitIndex === 0) {
-      return this.fail('window', 0, atNs, 'it was told that its index is cleared, but it asked for none');
+      return this.fail('window', 0, atNs, (context) =>
+        msg(
+          'v2/cleared-without-index',
+          '{watch}: it was told that its index is cleared, but it asked for none, at {time}',
+          context,
+        ),
+      );
     }
     if (etcdIndex === null || waitIndex === 0) return null;
     const oldest = Math.max(1, etcdIndex - v2HistoryEvents + 1);
     if (refused !== null) {
       if (waitIndex < oldest) return null;
-      const what = `it was told that index ${waitIndex} is cleared, but at index ${etcdIndex} the events from ${oldest} on are kept`;
+      const what: PendingMessage<'watch' | 'time'> = (context) =>
+        msg(
+          'v2/wrongly-cleared',
+          '{watch}: it was told that index {waitIndex} is cleared, but at index {etcdIndex} the events from {oldest} on are kept, at {time}',
+          { ...context, waitIndex, etcdIndex, oldest },
+        );
       return this.fail('window', waitIndex, atNs, what);
     }
     if (waitIndex >= oldest) return null;
-    const what = `it was not told that index ${waitIndex} is cleared, though at index ${etcdIndex} only the events from ${oldest} on are kept`;
+    const what: PendingMessage<'watch' | 'time'> = (context) =>
+      msg(
+        'v2/not-cleared',
+        '{watch}: it was not told that index {waitIndex} is cleared, though at index {etcdIndex} only the events from {oldest} on are kept, at {time}',
+        { ...context, waitIndex, etcdIndex, oldest },
+      );
     return this.fail('window', waitIndex, atNs, what);
   }
 
@@ -185,15 +232,33 @@ class V2WatchReader {
     const { index, atNs, node } = event;
     const text = eventWords(event);
     if (!this.concerns(event, at === 0 && this.isPast(index))) {
-      return this.fail('filter', index, atNs, `it heard of ${text}, which is not what it watches`);
+      return this.fail('filter', index, atNs, (context) =>
+        msg('v2/outside-range', '{watch}: it heard of {event}, which is not what it watches, at {time}', {
+          ...context,
+          event: text,
+        }),
+      );
     }
     const known = this.changes.at(index);
     if (known?.isRefresh === true && cleanPath(node.key) === known.key) {
-      return this.fail('filter', index, atNs, `it heard of ${text}, which was a refresh`);
+      return this.fail('filter', index, atNs, (context) =>
+        msg('v2/refresh-event', '{watch}: it heard of {event}, which was a refresh, at {time}', {
+          ...context,
+          event: text,
+        }),
+      );
     }
     if (index >= this.from) return null;
-    const began = this.watch.waitIndex > 0 ? '' : ', for it began at the one before';
-    return this.fail('notBefore', index, atNs, `it heard of ${text}, before index ${this.from}${began}`);
+    const began =
+      this.watch.waitIndex > 0 ? '' : msg('v2/implicit-start', ', for it began at the one before');
+    return this.fail('notBefore', index, atNs, (context) =>
+      msg('v2/before-start', '{watch}: it heard of {event}, before index {index}{note}, at {time}', {
+        ...context,
+        event: text,
+        index: this.from,
+        note: began,
+      }),
+    );
   }
 
   private concerns({ node, action, prevNode }: V2WatchEvent, isPast: boolean): boolean {
@@ -209,15 +274,22 @@ class V2WatchReader {
   private order(event: V2WatchEvent, at: number): V2WatchViolation | null {
     const { index, atNs, action, node } = event;
     if (at > 0 && !this.watch.stream) {
-      return this.fail(
-        'ordered',
-        index,
-        atNs,
-        `it heard of ${eventWords(event)} after the one event that it waited for`,
+      return this.fail('ordered', index, atNs, (context) =>
+        msg(
+          'v2/extra-event',
+          '{watch}: it heard of {event} after the one event that it waited for, at {time}',
+          { ...context, event: eventWords(event) },
+        ),
       );
     }
     if (index < this.last) {
-      return this.fail('ordered', index, atNs, `it heard of ${eventWords(event)} after index ${this.last}`);
+      return this.fail('ordered', index, atNs, (context) =>
+        msg('v2/out-of-order', '{watch}: it heard of {event} after index {last}, at {time}', {
+          ...context,
+          event: eventWords(event),
+          last: this.last,
+        }),
+      );
     }
     if (index > this.last) {
       this.repeats = 0;
@@ -226,7 +298,12 @@ class V2WatchReader {
     // A stream on the node that goes hears of it as of one that goes, and once more as of a change at its path (as in etcd).
     this.repeats++;
     if (this.repeats === 1 && isRemoval(action) && cleanPath(node.key) === this.key) return null;
-    return this.fail('ordered', index, atNs, `it heard of ${eventWords(event)} twice`);
+    return this.fail('ordered', index, atNs, (context) =>
+      msg('v2/duplicate-event', '{watch}: it heard of {event} twice, at {time}', {
+        ...context,
+        event: eventWords(event),
+      }),
+    );
   }
 
   private truth(event: V2WatchEvent): V2WatchViolation | null {
@@ -235,17 +312,28 @@ class V2WatchReader {
     if (known === null) return null;
     const other = difference(event, known);
     if (other !== null) {
-      const by = known.operation === null ? 'another watcher heard of' : 'who asked was told of';
-      return this.fail('truthful', index, atNs, `it heard of ${eventWords(event)}, but ${by} ${other}`);
+      const by =
+        known.operation === null
+          ? msg('v2/other-watcher', 'another watcher heard of')
+          : msg('v2/requester', 'who asked was told of');
+      return this.fail('truthful', index, atNs, (context) =>
+        msg('v2/event-mismatch', '{watch}: it heard of {event}, but {source} {other}, at {time}', {
+          ...context,
+          event: eventWords(event),
+          source: by,
+          other,
+        }),
+      );
     }
     const asked = known.operation;
     if (asked === null || atNs >= asked.callNs) return null;
     const called = this.options.time(asked.callNs);
-    return this.fail(
-      'truthful',
-      index,
-      atNs,
-      `it heard of ${eventWords(event)}, which was only asked for at ${called}`,
+    return this.fail('truthful', index, atNs, (context) =>
+      msg(
+        'v2/event-before-request',
+        '{watch}: it heard of {event}, which was only asked for at {called}, at {time}',
+        { ...context, event: eventWords(event), called },
+      ),
     );
   }
 
@@ -257,10 +345,19 @@ class V2WatchReader {
     const left = this.changes.first(from, to, (change) => this.isWanted(change));
     if (left === null) return null;
     const next = this.watch.events.find(({ index }) => index > left.index);
-    const what =
+    const what: PendingMessage<'watch' | 'time'> =
       next === undefined
-        ? `it never heard of ${changeWords(left)}`
-        : `it heard of ${eventWords(next)}, but not of ${changeWords(left)}`;
+        ? (context) =>
+            msg('v2/never-delivered', '{watch}: it never heard of {change}, at {time}', {
+              ...context,
+              change: changeWords(left),
+            })
+        : (context) =>
+            msg('v2/skipped-change', '{watch}: it heard of {event}, but not of {change}, at {time}', {
+              ...context,
+              event: eventWords(next),
+              change: changeWords(left),
+            });
     return this.fail('reliable', left.index, atNs ?? next?.atNs ?? this.watch.callNs, what);
   }
 

@@ -1,0 +1,69 @@
+/** `detcd compare`: the same trouble for several systems, side by side. */
+import { clientsMax } from '../../core/limits.ts';
+import { type Comparison, detection } from '../../scenarios/models/detection.ts';
+import { failover } from '../../scenarios/models/failover.ts';
+import { capacity } from '../../scenarios/models/multiraft_stories.ts';
+import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
+import { integer } from '../shared/flags.ts';
+import { styleFor, wrapped } from '../../sim/api/format.ts';
+import { exitCodes } from '../../sim/api/errors.ts';
+import { hintFor } from '../../sim/base/near_name.ts';
+import { UsageError } from '../../sim/base/usage_error.ts';
+
+const comparisons: readonly Comparison[] = [failover, detection, capacity];
+
+/** Defines `detcd compare`. */
+export function defineCompare(command: CliCommand): void {
+  command
+    .explain(
+      `Puts the same trouble to several systems, and shows what each made of it. All comparisons if none is
+      named.`,
+    )
+    .argument('[NAME...]')
+    .option('--seeds <N>', 'runs for each row', integer(1, 1000), 5)
+    .option(
+      '--machines <N>',
+      `this many, up to ${clientsMax}, instead of the usual numbers`,
+      integer(3, clientsMax),
+    )
+    .json()
+    .addHelpText(
+      'after',
+      `\nComparisons:\n${comparisons.map(({ name, sentence }) => `  ${name.padEnd(16)}${sentence}`).join('\n')}`,
+    )
+    .exitCodes('0 compared, 2 a mistake on the command line')
+    .runs(compare);
+}
+
+function compare(names: string[], flags: JsonFlags & { seeds: number; machines?: number }): number {
+  const { seeds: count, machines } = flags;
+  const seeds = Array.from({ length: count }, (_, i) => String(i + 1));
+  const chosen = names.length === 0 ? comparisons : names.map(comparisonNamed);
+  if (flags.json === true)
+    printJson(chosen.map(({ name, columns, rows }) => ({ name, columns, rows: [...rows(seeds, machines)] })));
+  else for (const comparison of chosen) show(comparison, seeds, machines);
+  return exitCodes.passed;
+}
+
+function comparisonNamed(name: string): Comparison {
+  const found = comparisons.find((each) => each.name === name);
+  if (found !== undefined) return found;
+  const names = comparisons.map((each) => each.name);
+  throw new UsageError(
+    `there is no comparison "${name}". ${hintFor(name, names, `There are: ${names.join(', ')}.`)}`,
+  );
+}
+
+/** The first column is as wide as its names can be; a row is shown as soon as it is there. */
+function show({ sentence, columns, rows }: Comparison, seeds: readonly string[], machines?: number): void {
+  const style = styleFor(process.stdout);
+  const line = (cells: readonly string[]): string =>
+    cells
+      .map((cell, i) => (i === 0 ? cell.padEnd(nameWidth) : cell.padStart((columns[i] ?? '').length)))
+      .join('  ');
+  print(style(wrapped(sentence, ''), 'bold'));
+  print(style(line(columns), 'dim'));
+  for (const row of rows(seeds, machines)) print(line(row));
+  print('');
+}
+const nameWidth = 24;

@@ -1,0 +1,163 @@
+/**
+ * `detcd diff`: the first event in which two runs differ. Traces carry a digest per event, so it is found by binary search.
+ */
+import type { RunFile } from '../../sim/trace/codec.ts';
+import { describeEvent } from '../../sim/trace/json_lines.ts';
+import { arityOfKind } from '../../sim/trace/kinds.ts';
+import type { RunInfo } from '../../sim/trace/run_info.ts';
+import { firstDifference, type Trace } from '../../sim/trace/trace.ts';
+import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
+import { integer } from '../shared/flags.ts';
+import { grouped, styleFor } from '../../sim/api/format.ts';
+import { exitCodes } from '../../sim/api/errors.ts';
+import { durationText, replayingLine } from '../../sim/api/command_lines.ts';
+import { eventWords, interventionWords, readRunFile } from '../../sim/api/run_files.ts';
+
+/** Defines `detcd diff`. */
+export function defineDiff(command: CliCommand): void {
+  command
+    .explain(
+      `Compares two traces that \`detcd run\` wrote event by event (by binary search over their digests),
+      and shows the first event in which they differ, those before it, and what follows on both sides.`,
+    )
+    .arguments('<A> <B>')
+    .option('--rows <N>', 'events to show before and after the difference', integer(1, 1000), 5)
+    .json()
+    .exitCodes('0 the same run; 1 they differ; 2 a mistake on the command line, or a file that is no trace')
+    .runs(diff);
+}
+
+function diff(pathA: string, pathB: string, flags: JsonFlags & { readonly rows: number }): number {
+  const [a, b] = [readRunFile(pathA), readRunFile(pathB)];
+  const found = compare(a, b, flags.rows);
+  if (flags.json === true) printJson(found);
+  else printComparison(found, a, b, [pathA, pathB]);
+  return found.event === null ? exitCodes.passed : exitCodes.violation;
+}
+
+interface Comparison {
+  /** Index of the first event that differs; null if none does. */
+  readonly event: number | null;
+  readonly before: readonly string[];
+  /** From that event on; empty for a trace that ends there. */
+  readonly a: readonly string[];
+  readonly b: readonly string[];
+  readonly events: readonly [number, number];
+  /** What of the runs' heads differs, a sentence each. */
+  readonly heads: readonly string[];
+}
+
+function compare(a: RunFile, b: RunFile, rows: number): Comparison {
+  const event = firstDifferentEvent(a, b);
+  const at = event ?? 0;
+  const words = (file: RunFile, from: number, to: number): string[] => {
+    const out: string[] = [];
+    for (let i = Math.max(0, from); i < Math.min(to, file.trace.length); i++) out.push(eventWords(file, i));
+    return out;
+  };
+  return {
+    event,
+    before: event === null ? [] : words(a, at - rows, at),
+    a: event === null ? [] : words(a, at, at + rows),
+    b: event === null ? [] : words(b, at, at + rows),
+    events: [a.trace.length, b.trace.length],
+    heads: headDifferences(a.info, b.info),
+  };
+}
+
+function headDifferences(a: RunInfo, b: RunInfo): string[] {
+  const out: string[] = [];
+  const say = (what: string, left: string, right: string): void => {
+    if (left !== right) out.push(`${what}: ${left} and ${right}`);
+  };
+  say('build', a.build, b.build);
+  say('scenario', a.scenario, b.scenario);
+  say('seed', a.seed, b.seed);
+  say('duration', durationText(a.options.durationMs), durationText(b.options.durationMs));
+  say('planted bugs', a.options.bugs.join(', ') || 'none', b.options.bugs.join(', ') || 'none');
+  for (const option of ['members', 'clients', 'load', 'imported', 'source'] as const) {
+    say(option, shown(a.options[option]), shown(b.options[option]));
+  }
+  const [left, right] = [a.interventions, b.interventions];
+  const at = left.findIndex((one, i) => JSON.stringify(one) !== JSON.stringify(right[i]));
+  const first = at < 0 && right.length > left.length ? left.length : at;
+  const told = (list: typeof left, info: RunInfo): string => {
+    const one = list[first];
+    return one === undefined ? 'none' : interventionWords(one, info);
+  };
+  if (first >= 0) say(`intervention ${first + 1}`, told(left, a), told(right, b));
+  return out;
+}
+
+function shown(value: unknown): string {
+  return value === undefined ? 'none' : JSON.stringify(value);
+}
+
+function printComparison(
+  { event, before, a, b, events, heads }: Comparison,
+  left: RunFile,
+  right: RunFile,
+  paths: readonly [string, string],
+): void {
+  const style = styleFor(process.stdout);
+  for (const [name, { info }, path] of [
+    ['A', left, paths[0]],
+    ['B', right, paths[1]],
+  ] as const) {
+    print(`${name}  ${info.scenario}  seed ${info.seed}  ${replayingLine(path, info)}`);
+  }
+  for (const line of heads) print(`  ${line}`);
+  print('');
+  if (event === null) {
+    print(`${style('SAME', 'green')}  ${grouped(events[0])} events, digest ${left.info.digest}`);
+    return;
+  }
+  print(
+    `${style('DIFFERENT', 'red')}  from event ${grouped(event)} on, of ${grouped(events[0])} in A and ${grouped(events[1])} in B`,
+  );
+  print('');
+  for (const line of before) print(`    ${style(line, 'dim')}`);
+  for (const [name, side] of [
+    ['A', a],
+    ['B', b],
+  ] as const) {
+    if (side.length === 0) print(`  ${name} ends here`);
+    side.forEach((line, i) => print(`  ${name} ${i === 0 ? style(line, 'bold') : line}`));
+  }
+}
+
+/**
+ * Index of the first event in which two runs differ; the shorter one's length if it is the beginning of the other; null if they are
+ * the same. Rows are compared by binary search over their digests; a text that two runs keep under the same number counts, too.
+ */
+export function firstDifferentEvent(a: RunFile, b: RunFile): number | null {
+  const byRows = firstDifference(a.trace, b.trace);
+  const byTexts = firstTextUse(a, b, firstDifferentText(a.trace.strings, b.trace.strings), byRows);
+  if (byTexts !== null) return byTexts;
+  return byRows === a.trace.length && byRows === b.trace.length ? null : byRows;
+}
+
+/** Number of the first text that differs, of those that both have. */
+function firstDifferentText(a: readonly string[], b: readonly string[]): number {
+  const end = Math.min(a.length, b.length);
+  for (let number = 0; number < end; number++) if (a[number] !== b[number]) return number;
+  return end;
+}
+
+/**
+ * The first event before `end` whose words differ. Texts get their numbers in the order of their first use, so before the first
+ * different text there is nothing to find.
+ */
+function firstTextUse(a: RunFile, b: RunFile, text: number, end: number): number | null {
+  if (text >= Math.min(a.trace.strings.length, b.trace.strings.length)) return null;
+  for (let event = 0; event < end; event++) {
+    if (uses(a.trace, event, text) && describeEvent(a, event) !== describeEvent(b, event)) return event;
+  }
+  return null;
+}
+
+function uses(trace: Trace, event: number, text: number): boolean {
+  const arity = arityOfKind[trace.kinds[event] as number] as number;
+  for (let position = 0; position < arity; position++) if (trace.arg(event, position) >= text) return true;
+  return false;
+}

@@ -1,0 +1,210 @@
+/**
+ * `detcd export`: a simulated member's directory as it was at a virtual time. A real etcd can start from it.
+ */
+import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { printError } from '../../core/serve/host/printing.ts';
+import { version } from '../../core/version.ts';
+import { type Run, openRun } from '../../sim/run/run.ts';
+import type { RunFile } from '../../sim/trace/codec.ts';
+import { firstDifference } from '../../sim/trace/trace.ts';
+import { type DiskImage, imageAfterCrash } from '../../sim/world/disk/image.ts';
+import { RandomStream } from '../../sim/world/random.ts';
+import { Option } from 'commander';
+import { type CliCommand, print, printJson } from '../shared/command.ts';
+import { parseTimeNs, type TraceFlags, traceOptions } from '../shared/flags.ts';
+import { requestOf } from '../shared/which_run.ts';
+import { plural, seconds, styleFor } from '../../sim/api/format.ts';
+import { importsFor } from '../data_directory/import_directory.ts';
+import { exitCodes, failureReason } from '../../sim/api/errors.ts';
+import { UsageError } from '../../sim/base/usage_error.ts';
+import { readRunFile } from '../../sim/api/run_files.ts';
+import { clusterOf } from '../../sim/services/etcd/service.ts';
+import { deterministic } from '../../sim/world/guard.ts';
+
+const name = 'export';
+
+interface ExportFlags extends TraceFlags {
+  readonly member: string;
+  readonly at: number | 'end';
+  readonly crash: ImageMode;
+  readonly clean?: true;
+}
+
+/** Defines `detcd export`. */
+export function defineExport(command: CliCommand): void {
+  command
+    .explain(
+      `RUN is a trace that \`detcd run\` wrote. It is run again up to TIME, and what the member's disk
+      would then hold after a power loss is written to DIR, which must be empty or missing. A real etcd
+      can be started on it.`,
+    )
+    .arguments('<RUN> <DIR>')
+    .requiredOption('--member <nN>', 'whose disk, such as n2')
+    .requiredOption(
+      '--at <TIME>',
+      'a virtual time such as 12.5s or 800ms, or end (after the final reads)',
+      parseTimeNs,
+    )
+    .addOption(
+      new Option('--crash <MODE>', 'what the power loss does to unsynced writes')
+        .choices(crashModes)
+        .default('keep'),
+    )
+    .addOption(
+      new Option('--clean', 'no power loss: the member exits as it does after SIGTERM').conflicts('crash'),
+    )
+    .addOptions(traceOptions())
+    .json()
+    .exitCodes(
+      `0 written, 1 this build does not repeat the recorded run, or the member can't end cleanly, 2 a
+      mistake on the command line`,
+    )
+    .runs(exportMember);
+}
+
+function exportMember(runPath: string, directory: string, flags: ExportFlags): number {
+  const recorded = readRunFile(runPath);
+  const mode = flags.clean ? 'clean' : flags.crash;
+  mustBeFree(directory);
+  const imports = importsFor(name, runPath, recorded.info.options, flags.import);
+  const run = openRun(requestOf(recorded.info, runPath, imports, flags.scenario));
+  const member = memberNumber(flags.member, clusterOf(run).members.length);
+  advance(run, flags.at, recorded);
+  if (!repeats(run, recorded, runPath)) return exitCodes.violation;
+  const { world, processes } = clusterOf(run);
+  const atNs = world.scheduler.nowNs;
+  const process = processes[member - 1] as (typeof processes)[number];
+  const wasUp = process.isUp;
+  if (mode === 'clean' && wasUp && !endsCleanly(run, member)) return exitCodes.violation;
+  const random = new RandomStream(`export/${recorded.info.digest}/n${member}/${atNs}`);
+  const image = imageAfterCrash(process.disk, mode === 'clean' ? 'keep' : mode, random);
+  run.dispose();
+  writeImage(directory, image);
+  const result = { member, mode, atNs, wasUp, directory, image };
+  if (flags.json === true) printJson(asJson(result));
+  else printResult(result, recorded);
+  return exitCodes.passed;
+}
+
+type ImageMode = 'keep' | 'drop' | 'tear' | 'clean';
+const crashModes: readonly ImageMode[] = ['keep', 'drop', 'tear'];
+
+function memberNumber(given: string, members: number): number {
+  const number = Number(/^n(\d+)$/.exec(given)?.[1] ?? NaN);
+  if (number >= 1 && number <= members) return number;
+  throw new UsageError(`--member: expected n1 to n${members}, got "${given}".`);
+}
+
+function advance(run: Run, at: number | 'end', { info }: RunFile): void {
+  if (at === 'end') {
+    run.finish();
+    return;
+  }
+  const reached = run.runUntil(at);
+  if (reached < at) {
+    const after = `What follows, to ${seconds(info.summary.virtualNs)}, is healing and the last reads: --at end is after it.`;
+    throw new UsageError(`--at: the run's load ended at ${seconds(reached)}. ${after}`);
+  }
+}
+
+function repeats({ trace }: Run, recorded: RunFile, path: string): boolean {
+  const same = firstDifference(recorded.trace, trace);
+  if (same === trace.length) return true;
+  const builds =
+    recorded.info.build === version
+      ? ''
+      : ` It was recorded by build ${recorded.info.build}; this is ${version}.`;
+  printError(
+    `detcd ${name}: ${path}: running it again gives another run from event ${same} on; nothing was written.${builds}\n`,
+  );
+  return false;
+}
+
+/** The virtual time that a member has to flush everything after SIGTERM. */
+const terminationNs = 10_000_000_000;
+
+/** Sends a member SIGTERM and runs until it has exited. False if its disk fails or stalls. */
+export function terminateMember(run: Run, number: number): boolean {
+  const process = clusterOf(run).processes[number - 1];
+  if (process?.isUp !== true) return false;
+  const member = process.requireMember();
+  deterministic(() => {
+    process.terminate();
+    run.world.run(run.nowNs + terminationNs, () => !process.isUp);
+  });
+  return member.stopped;
+}
+
+function endsCleanly(run: Run, member: number): boolean {
+  if (terminateMember(run, member)) return true;
+  printError(
+    `detcd ${name}: n${member} can't end cleanly, its disk fails or completes nothing; nothing was written. --crash MODE works.\n`,
+  );
+  return false;
+}
+
+interface Exported {
+  readonly member: number;
+  readonly mode: ImageMode;
+  readonly atNs: number;
+  /** False: the member was down, so its disk is as its last crash had left it. */
+  readonly wasUp: boolean;
+  readonly directory: string;
+  readonly image: DiskImage;
+}
+
+function asJson({ member, mode, atNs, wasUp, directory, image }: Exported): unknown {
+  const files = image.files.map(({ path, bytes }) => ({ path, bytes: bytes.length }));
+  return { member: `n${member}`, mode, atNs, wasUp, directory, files };
+}
+
+const modeWords: Readonly<Record<ImageMode, string>> = {
+  keep: 'as a power loss leaves it that keeps what was written',
+  drop: 'as a power loss leaves it that drops what was not synced',
+  tear: 'as a power loss leaves it that tears what was not synced',
+  clean: 'as a clean stop leaves it',
+};
+
+function printResult({ member, mode, atNs, wasUp, directory, image }: Exported, { info }: RunFile): void {
+  const style = styleFor(process.stdout);
+  const when = `${info.scenario} seed ${info.seed} at ${seconds(atNs)}`;
+  print(`${style(`n${member} of ${when}`, 'bold')}, ${modeWords[mode]}${wasUp ? '' : ' (it was down)'}`);
+  const width = Math.max(0, ...image.files.map(({ path }) => path.length));
+  for (const { path, bytes } of image.files)
+    print(`  ${path.padEnd(width)}  ${plural(bytes.length, 'byte')}`);
+  if (image.files.length === 0) print('  nothing: the disk was empty');
+  print('');
+  print(`  wrote       ${plural(image.files.length, 'file')} to ${directory}`);
+  print(`  look at it  npx detcd dump-logs ${directory}`);
+  // Without a database there is nothing that a real etcd could go on from.
+  if (image.files.some(({ path }) => path === 'member/snap/db')) {
+    print(`  start it    etcd --data-dir ${directory} --force-new-cluster`);
+  }
+}
+
+/** Only its owner may read a member's directory: etcd refuses others. */
+const directoryMode = 0o700;
+const fileMode = 0o600;
+
+/** Throws UsageError unless the directory is missing or empty: nothing is ever mixed with or written over what is there. */
+function mustBeFree(directory: string): void {
+  if (!existsSync(directory)) return;
+  if (!statSync(directory).isDirectory())
+    throw new UsageError(`${directory}: expected a directory, found a file.`);
+  if (readdirSync(directory).length > 0) {
+    throw new UsageError(`${directory}: is not empty. Name a directory that is empty or does not exist.`);
+  }
+}
+
+/** Writes every directory and file of the image below a directory, which is made. */
+export function writeImage(directory: string, image: DiskImage): void {
+  try {
+    mkdirSync(directory, { recursive: true, mode: directoryMode });
+    for (const path of image.directories) mkdirSync(join(directory, path), { mode: directoryMode });
+    for (const { path, bytes } of image.files)
+      writeFileSync(join(directory, path), bytes, { mode: fileMode });
+  } catch (error) {
+    throw new UsageError(`${directory}: can't write there: ${failureReason(error)}`);
+  }
+}

@@ -1,0 +1,211 @@
+/**
+ * `detcd import`: runs a scenario on members' directories, after a look whether each can be opened.
+ */
+import { fromText } from '../../core/base/bytes.ts';
+import { printError } from '../../core/serve/host/printing.ts';
+import type { Member } from '../../core/server/member.ts';
+import { keyRange } from '../../core/store/mvcc/revision.ts';
+import { openRun, type RunRequest } from '../../sim/run/run.ts';
+import { eventsOfKind } from '../../sim/trace/trace.ts';
+import { type CliCommand, print, printJson } from '../shared/command.ts';
+import { outputOptions, runOptions } from '../shared/flags.ts';
+import { scenarioRequest } from '../shared/which_run.ts';
+import { grouped, plural, styleFor } from '../../sim/api/format.ts';
+import { firstDifference, type ImportedMember, readImports } from '../data_directory/import_directory.ts';
+import { exitCodes } from '../../sim/api/errors.ts';
+import { hexId } from '../data_directory/readable.ts';
+import { finishRun, historyOption, type SingleRunFlags } from './run.ts';
+import { clusterOf } from '../../sim/services/etcd/service.ts';
+
+const commandName = 'import';
+
+/** Defines `detcd import`. */
+export function defineImport(command: CliCommand): void {
+  command
+    .explain(
+      `Starts simulated members on data directories, says what was opened, then runs a scenario on them and
+      reports as \`detcd run\` does. One directory goes on alone, as with etcd's --force-new-cluster;
+      several must be those of all members of one cluster, which go on as they are. Nothing in them is
+      changed: the members work on copies.`,
+    )
+    .argument('<DIR...>')
+    .option(
+      '--scenario <NAME>',
+      'what happens to the members; its clients use keys of their own',
+      'calm-days',
+    )
+    .option(
+      '--check',
+      'only report what the directories hold, whether members can start, and whether they agree',
+    )
+    .addOptions([...runOptions('members'), ...outputOptions('import-SCENARIO-SEED'), historyOption()])
+    .json()
+    .exitCodes(
+      `0 every guarantee held (--check: members can start and agree), 1 a violation was found, or a member
+      can't start, 2 a mistake on the command line`,
+    )
+    .runs(importDirectories);
+}
+
+function importDirectories(
+  paths: string[],
+  flags: SingleRunFlags & { scenario: string; check?: true },
+): number {
+  const { scenario } = flags;
+  const chosen = scenarioRequest(scenario, flags);
+  const imports = readImports(commandName, paths);
+  const json = flags.json === true;
+  const fit = imports.every(({ examined }) => examined.faults.length === 0);
+  if (flags.check === true || !fit) {
+    if (json) printJson(imports.length === 1 ? asJson(imports[0] as ImportedMember) : imports.map(asJson));
+    else imports.forEach(printFindings);
+    const difference = fit ? firstDifference(imports) : null;
+    if (difference !== null) printError(`detcd ${commandName}: the members do not agree: ${difference}.\n`);
+    return fit && difference === null ? exitCodes.passed : exitCodes.violation;
+  }
+  const imported = imports.map(({ directory }) => directory);
+  const request = { ...chosen, members: imports.length, imported };
+  const opening = openDirectories(request, imports);
+  if (opening.kind === 'refused') {
+    printError(`detcd ${commandName}: a member can not start: ${opening.sentence}\n`);
+    return exitCodes.violation;
+  }
+  if (!json) printOpened(opening.members);
+  return finishRun(request, flags, {
+    scenario,
+    folder: [commandName],
+    imported: imports.map(({ path }) => path),
+    json: { opened: opening.members.map(openedJson) },
+  });
+}
+
+// --- what was opened
+
+function openedJson({ member, cluster, ...facts }: OpenedMember): unknown {
+  return { ...facts, member: hexId(member), cluster: hexId(cluster) };
+}
+
+function printOpened(members: readonly OpenedMember[]): void {
+  const style = styleFor(process.stdout);
+  for (const opened of members) {
+    const { member, cluster, term, appliedIndex, revision, compactRevision, keys, hashKv } = opened;
+    print(style(`${opened.name} is member ${hexId(member)} of cluster ${hexId(cluster)}`, 'bold'));
+    const compacted = compactRevision > 0 ? `, compacted at ${grouped(compactRevision)}` : '';
+    print(
+      `  opened at   term ${term}, index ${grouped(appliedIndex)}, revision ${grouped(revision)}${compacted}`,
+    );
+    print(`  holds       ${plural(keys, 'key')}, HashKV ${hashKv}`);
+  }
+  if (members.length === 1) print('  goes on     alone, as with --force-new-cluster');
+  print('');
+}
+
+// --- what is there
+
+function asJson({ path, examined, directory }: ImportedMember): unknown {
+  const { wal, snaps, appliedIndex, members, faults } = examined;
+  return {
+    path,
+    node: hexId(wal.node),
+    cluster: hexId(wal.cluster),
+    members: members.map(hexId),
+    hardState: { ...wal.hardState, vote: hexId(wal.hardState.vote) },
+    appliedIndex,
+    walDamage: wal.damage,
+    snapFiles: snaps,
+    faults,
+    files: directory.files.map((file) => ({ path: file.path, bytes: file.bytes.length })),
+  };
+}
+
+function printFindings({ examined, directory }: ImportedMember): void {
+  const { wal, snaps, appliedIndex, members, faults } = examined;
+  const style = styleFor(process.stdout);
+  const { term, commit } = wal.hardState;
+  print(style(`member ${hexId(wal.node)} of cluster ${hexId(wal.cluster)}`, 'bold'));
+  const damage = wal.damage === null ? '' : `, ${wal.damage.verdict} damage in ${wal.damage.file}`;
+  print(
+    `  log        term ${term}, commit ${commit}, ${plural(wal.entries.length, 'entry', 'entries')}${damage}`,
+  );
+  const newest = snaps.filter(({ status }) => status === 'valid').at(-1);
+  print(`  snapshot   ${newest?.text ?? 'none: the log is read from its first entry'}`);
+  print(`  database   ${appliedIndex === null ? 'none' : `holds the log up to index ${appliedIndex}`}`);
+  print(`  members    ${members.length === 0 ? 'not known' : members.map(hexId).join(' ')}`);
+  const bytes = directory.files.reduce((sum, file) => sum + file.bytes.length, 0);
+  print(`  files      ${directory.files.length}, ${plural(bytes, 'byte')} without reserved space`);
+  print('');
+  if (faults.length === 0) print(style('FIT  a member can start on it', 'green'));
+  else print(style('UNFIT  a member can not start on it', 'red'));
+  for (const fault of faults) print(`  ${fault}`);
+}
+
+interface OpenedMember {
+  /** Of the simulation: n1, n2, ... */
+  readonly name: string;
+  readonly member: bigint;
+  readonly cluster: bigint;
+  readonly term: number;
+  readonly appliedIndex: number;
+  readonly revision: number;
+  readonly compactRevision: number;
+  /** Of the present revision. */
+  readonly keys: number;
+  /** etcd's HashKV at the present revision. */
+  readonly hashKv: number;
+}
+
+type Opening =
+  | { readonly kind: 'opened'; readonly members: readonly OpenedMember[] }
+  /** A member did not start. */
+  | { readonly kind: 'refused'; readonly sentence: string };
+
+const stepNs = 5_000_000;
+/** Longer than it takes to boot and to apply what the log knows to be committed; shorter than an election takes. */
+const openingNs = 900_000_000;
+
+/** Starts the members in a world of their own, until each has applied what its log knows to be committed. */
+function openDirectories(request: RunRequest, imports: readonly ImportedMember[]): Opening {
+  const run = openRun({ ...request, interventions: [] });
+  const { processes, world } = clusterOf(run);
+  const opened: OpenedMember[] = [];
+  for (let atNs = stepNs; atNs <= openingNs && opened.length < imports.length; atNs += stepNs) {
+    run.runUntil(atNs);
+    for (let position = opened.length; position < imports.length; position++) {
+      const found = imports[position] as ImportedMember;
+      const member = processes[position]?.member;
+      if (!hasOpened(member, found)) break;
+      opened.push(factsOf(`n${position + 1}`, member, found));
+    }
+  }
+  run.dispose();
+  if (opened.length === imports.length) return { kind: 'opened', members: opened };
+  const { path } = imports[opened.length] as ImportedMember;
+  const lane = opened.length + 1;
+  const failures = eventsOfKind(world.trace, 'failed').filter((row) => world.trace.lanes[row] === lane);
+  const why = failures.map((row) => world.trace.text(row, 0)).join('; ');
+  const sentence = why === '' ? 'it did not apply what its log knows to be committed' : why;
+  return { kind: 'refused', sentence: `${path}: ${sentence}` };
+}
+
+function hasOpened(member: Member | null | undefined, { examined }: ImportedMember): member is Member {
+  if (member === null || member === undefined || member.store === null) return false;
+  return member.appliedIndex >= examined.wal.hardState.commit;
+}
+
+function factsOf(name: string, member: Member, { directory }: ImportedMember): OpenedMember {
+  const { store, term, appliedIndex } = member;
+  if (store === null) throw new Error(`${name} has no store`);
+  const { currentRevision: revision, compactRevision } = store;
+  const everything = keyRange(fromText('\0'), fromText('\0'));
+  return {
+    name,
+    member: directory.node,
+    cluster: directory.cluster,
+    term,
+    appliedIndex,
+    revision,
+    compactRevision,
+    keys: store.range(everything, { countOnly: true }).count,
+    hashKv: store.hashKv().hash,
+  };
+}

@@ -1,0 +1,434 @@
+/**
+ * `detcd swarm` and `detcd report`: many seeds on all cores, and their results later.
+ *
+ * A campaign is a plan of runs (sim/search/swarm). It hands them to threads until all are done, the time is up or one fails; every result
+ * is appended to a file at once, so that a campaign that was stopped goes on where it was, and shards of several machines can be put
+ * together.
+ */
+import { existsSync, statSync, writeFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
+import { rewriteLine } from '../../core/serve/host/printing.ts';
+import { version } from '../../core/version.ts';
+import type { CompleteScenario } from '../../sim/run/scenario.ts';
+import {
+  canary,
+  canaryInterval,
+  canaryRunsMin,
+  goalRunsDefault,
+  runKey,
+  type Shard,
+  type SwarmPlan,
+  type SwarmResult,
+  swarmRuns,
+} from '../../sim/search/swarm.ts';
+import { catalogue } from '../../scenarios/catalogue.ts';
+import { Option } from 'commander';
+import { type CliCommand, type JsonFlags, print, printJson } from '../shared/command.ts';
+import { integer, parseDurationMs, type RunFlags, runOptions } from '../shared/flags.ts';
+import { runChoice } from '../shared/which_run.ts';
+import { grouped, leftText, plural, styleFor } from '../../sim/api/format.ts';
+import { failureReason } from '../../sim/api/errors.ts';
+import { UsageError } from '../../sim/base/usage_error.ts';
+import { type LoadedScenario, loadScenario, namesFile } from '../../sim/api/scenario_file.ts';
+import { collect, exitCodeOf, reportJson, summary, swarmPage } from '../../sim/api/swarm_report.ts';
+import { readResults, resultsExtension, resultsFiles, ResultsWriter } from '../../sim/api/swarm_results.ts';
+import { type ResultsFile, resultsVersion, type SessionLine } from '../../sim/search/swarm_results.ts';
+import { type RunSettings, ThreadRunner, type WorkerSettings } from '../../sim/api/swarm_runs.ts';
+import { scenarioNamed } from '../../sim/api/run_request.ts';
+import { type CampaignState, runCampaign } from '../../sim/api/campaign.ts';
+
+interface SwarmFlags extends RunFlags {
+  readonly seeds?: number;
+  readonly time?: number;
+  readonly from: number;
+  readonly jobs: number;
+  readonly shard?: Shard;
+  readonly stopOnFailure?: true;
+  readonly out?: string;
+  readonly resume?: true;
+  readonly canary?: boolean;
+  readonly goalRuns?: number;
+  readonly runLimit?: number;
+}
+
+/** Defines `detcd swarm`. */
+export function defineSwarm(command: CliCommand): void {
+  command
+    .explain(
+      `Runs scenarios from many seeds in worker threads, judges each run, and appends every result to a
+      file. SCENARIOS are names (\`detcd list\`) or files of your own; default: the whole catalogue. Each
+      seed is run by every scenario before the next one.`,
+    )
+    .argument('[SCENARIOS...]')
+    .option(
+      '--seeds <N>',
+      `runs of all scenarios together (default: ${seedsDefault}, or unlimited with --time)`,
+      integer(1, seedsMax),
+    )
+    .option('--time <T>', 'start no run after this much wall time, such as 30s or 10m', parseDurationMs)
+    .option('--from <S>', 'the first seed', integer(0, Number.MAX_SAFE_INTEGER - seedsMax), 1)
+    .option('--jobs <J>', 'worker threads', integer(1, jobsMax), availableParallelism())
+    .option('--shard <I/N>', 'run part I of N; `detcd report` joins the parts', parseShard)
+    .option('--stop-on-failure', 'start no run after one has failed')
+    .addOption(new Option('--collect', 'continue after failures (default)').conflicts('stopOnFailure'))
+    .option(
+      '--out <DIR>',
+      'folder for the results (default: the first unused of runs/swarm, runs/swarm-2, ...)',
+    )
+    .option('--resume', 'continue from the existing results, skipping finished seeds')
+    .option(
+      '--canary',
+      `inject a known bug in 1 of 21 runs, and fail if it is missed (default from ${canaryRunsMin} seeds on)`,
+    )
+    .option('--no-canary', 'turn the canary off')
+    .option(
+      '--goal-runs <N>',
+      `check a scenario's goals once it has N runs; 0: never (default: ${goalRunsDefault})`,
+      integer(0, seedsMax),
+    )
+    .option(
+      '--run-limit <T>',
+      'fail a run that takes more wall time than this (default: 10m)',
+      parseDurationMs,
+    )
+    .addOptions(runOptions('seed'))
+    .json()
+    .exitCodes(
+      `0 green; 1 red: a run failed, a goal was never reached, the canary was not found; 2 a mistake on the
+      command line; 3 green so far: it was interrupted`,
+    )
+    .runs((names: string[], flags: SwarmFlags) => runSwarm(swarmOptions(names, flags), flags.json === true));
+  const given = new Set<string>();
+  for (const flag of ['canary', 'no-canary'])
+    command.on(`option:${flag}`, () => {
+      if (given.add(flag).size > 1) command.error('error: --canary and --no-canary contradict each other');
+    });
+}
+
+async function runSwarm(options: SwarmOptions, json: boolean): Promise<number> {
+  const { interrupted } = await runSession(options, !json);
+  const sharded = options.plan.shard.count > 1;
+  // What one shard did not reach, another may have.
+  const collected = collect([readResults(options.file)], { judgeGoals: !sharded });
+  if (json) printJson(reportJson(collected));
+  else {
+    print(summary(collected, styleFor(process.stdout)));
+    print(`  results     ${options.file}`);
+    if (interrupted && collected.missing.length > 0) print('  interrupted: --resume goes on from here');
+    if (sharded) print('  goals are judged over all shards, by `detcd report` on their folder');
+  }
+  return exitCodeOf(collected);
+}
+
+interface SwarmOptions {
+  readonly plan: SwarmPlan;
+  readonly settings: RunSettings;
+  /** Every scenario of the plan, and the canary's. */
+  readonly scenarios: readonly ChosenScenario[];
+  readonly jobs: number;
+  readonly timeMs: number;
+  readonly runLimitMs: number;
+  readonly stopOnFailure: boolean;
+  readonly resume: boolean;
+  readonly goalRuns: number;
+  /** Where the results go. */
+  readonly file: string;
+}
+
+interface ChosenScenario {
+  readonly scenario: CompleteScenario;
+  /** Of one that is not of the catalogue. */
+  readonly own: (LoadedScenario & { readonly path: string }) | null;
+}
+
+const seedsDefault = 200;
+const seedsMax = 1_000_000_000;
+const jobsMax = 1024;
+const runLimitMsDefault = 600_000;
+
+/** Throws UsageError. */
+function swarmOptions(names: readonly string[], flags: SwarmFlags): SwarmOptions {
+  const chosen = chosenScenarios(names);
+  const { seed: _, bugs, ...sizes } = runChoice(flags, ...chosen.map(({ scenario }) => scenario));
+  const settings: RunSettings = { ...sizes, bugs };
+  const timeMs = flags.time ?? Infinity;
+  const runs = flags.seeds ?? (timeMs === Infinity ? seedsDefault : Infinity);
+  const {
+    shard = { number: 1, count: 1 },
+    stopOnFailure = false,
+    resume = false,
+    from: firstSeed,
+    jobs,
+  } = flags;
+  // An injected bug makes the canary redundant, and can make goals unreachable.
+  const { canary: hasCanary = runs >= canaryRunsMin && bugs.length === 0 } = flags;
+  const { goalRuns = bugs.length > 0 ? 0 : goalRunsDefault } = flags;
+  const canaryEvery = hasCanary ? canaryInterval : 0;
+  const plan = {
+    scenarios: chosen.map(({ scenario }) => scenario.name),
+    firstSeed,
+    runs,
+    shard,
+    canaryEvery,
+  };
+  return {
+    plan,
+    settings,
+    scenarios: chosen,
+    jobs: Math.min(jobs, Math.ceil(runs / shard.count)),
+    timeMs,
+    runLimitMs: flags.runLimit ?? runLimitMsDefault,
+    stopOnFailure,
+    resume,
+    goalRuns,
+    file: resultsPath(flags.out, fileName(shard), resume),
+  };
+}
+
+function chosenScenarios(names: readonly string[]): ChosenScenario[] {
+  if (names.length === 0) return catalogue.map((scenario) => ({ scenario, own: null }));
+  const chosen = names.map((path): ChosenScenario => {
+    if (!namesFile(path)) return { scenario: scenarioNamed(path), own: null };
+    const own = loadScenario(path);
+    return { scenario: own.scenario, own: { ...own, path } };
+  });
+  const seen = new Set<string>();
+  for (const { scenario } of chosen) {
+    if (seen.has(scenario.name)) throw new UsageError(`detcd swarm: ${scenario.name} is named twice.`);
+    seen.add(scenario.name);
+  }
+  return chosen;
+}
+
+function parseShard(given: string): Shard {
+  const match = /^(\d{1,6})\/(\d{1,6})$/.exec(given);
+  const shard = { number: Number(match?.[1]), count: Number(match?.[2]) };
+  if (match !== null && shard.number >= 1 && shard.number <= shard.count) return shard;
+  throw new UsageError(`expected I/N with I from 1 to N, such as 2/8, got "${given}".`);
+}
+
+function fileName({ number, count }: Shard): string {
+  return count === 1 ? `results${resultsExtension}` : `results-${number}-of-${count}${resultsExtension}`;
+}
+
+/**
+ * In the folder that was named; else in `runs/swarm`, or the first of `runs/swarm-2` and so on that has no results yet. Who resumes goes on
+ * with the last that has.
+ */
+export function resultsPath(
+  out: string | undefined,
+  name: string,
+  resume: boolean,
+  exists: (path: string) => boolean = existsSync,
+): string {
+  if (out !== undefined) return join(out, name);
+  const nth = (number: number): string => join('runs', number === 1 ? 'swarm' : `swarm-${number}`, name);
+  let number = 1;
+  while (exists(nth(number))) number++;
+  return nth(resume && number > 1 ? number - 1 : number);
+}
+
+/** The scenario of a name of the plan, or of the canary. */
+function scenarioIn(chosen: readonly ChosenScenario[], name: string): CompleteScenario {
+  const found = chosen.find(({ scenario }) => scenario.name === name)?.scenario;
+  if (found !== undefined) return found;
+  if (name !== canary.scenario) throw new Error(`the swarm has no scenario ${name}`);
+  return scenarioNamed(name);
+}
+
+/** Runs a swarm, or goes on with one, in threads, and appends its results to the file. Ctrl+C ends it after the runs that go on. */
+async function runSession(
+  options: SwarmOptions,
+  showProgress: boolean,
+): Promise<{ readonly interrupted: boolean }> {
+  const session = sessionLine(options);
+  const before = earlierResults(options, session);
+  const writer = new ResultsWriter(options.file, session, before?.wholeBytes ?? 0);
+  const results = before?.results ?? [];
+  const progress = new SwarmProgress(
+    { runs: runsAhead(options.plan, results), timeMs: options.timeMs },
+    showProgress,
+  );
+  const runners = Array.from(
+    { length: options.jobs },
+    () => new ThreadRunner(workerSettings(options), options.runLimitMs),
+  );
+  const stop = { asked: false };
+  const onInterrupt = (): void => {
+    stop.asked = true;
+  };
+  // The second one ends the process at once, as usual.
+  process.once('SIGINT', onInterrupt);
+  try {
+    const campaign = {
+      ...options,
+      before: results,
+      scenarioFor: (name: string) => scenarioIn(options.scenarios, name),
+    };
+    await runCampaign(
+      campaign,
+      runners,
+      (result, state) => {
+        writer.add(result);
+        progress.update(state);
+      },
+      stop,
+    );
+  } finally {
+    process.removeListener('SIGINT', onInterrupt);
+    progress.clear();
+    writer.close();
+    await Promise.all(runners.map((runner) => runner.stop()));
+  }
+  return { interrupted: stop.asked };
+}
+
+function sessionLine({ settings, scenarios, goalRuns, jobs, plan, timeMs }: SwarmOptions): SessionLine {
+  const sources = scenarios.flatMap(({ scenario, own }) =>
+    own === null ? [] : [[scenario.name, { path: own.path, crc32c: own.source.crc32c }] as const],
+  );
+  return {
+    kind: 'detcd swarm',
+    scenarios: plan.scenarios,
+    version: resultsVersion,
+    build: version,
+    ...settings,
+    sources: Object.fromEntries(sources),
+    goalRuns,
+    jobs,
+    shard: plan.shard,
+    ...(plan.runs === Infinity || timeMs !== Infinity ? {} : { runs: runsAhead(plan, []) }),
+  };
+}
+
+/** Null if there are none. Throws UsageError if there are and should not be, or if they are of another campaign. */
+function earlierResults({ file, resume }: SwarmOptions, session: SessionLine): ResultsFile | null {
+  if (!existsSync(file)) return null;
+  const found = readResults(file);
+  if (!resume) {
+    throw new UsageError(
+      `${file}: there are results of ${found.results.length} runs: go on with --resume, or name another folder with --out.`,
+    );
+  }
+  const last = found.sessions.at(-1) as SessionLine;
+  for (const field of ['build', 'members', 'clients', 'durationMs', 'bugs'] as const) {
+    const [was, is] = [JSON.stringify(last[field]), JSON.stringify(session[field])];
+    if (was !== is) {
+      throw new UsageError(
+        `--resume: ${file} was made with ${field} ${was ?? 'not given'}, this is ${is ?? 'not given'}: name another folder with --out.`,
+      );
+    }
+  }
+  for (const [name, { crc32c }] of Object.entries(session.sources)) {
+    const was = last.sources[name];
+    if (was === undefined || was.crc32c === crc32c) continue;
+    throw new UsageError(
+      `--resume: ${name} has changed since ${file} was made: name another folder with --out.`,
+    );
+  }
+  return found;
+}
+
+/** How many runs this session has to make. */
+function runsAhead(plan: SwarmPlan, before: readonly SwarmResult[]): number {
+  if (plan.runs === Infinity) return Infinity;
+  const done = new Set(before.map(runKey));
+  let ahead = 0;
+  for (const run of swarmRuns(plan)) if (!done.has(runKey(run))) ahead++;
+  return ahead;
+}
+
+function workerSettings({ settings, scenarios }: SwarmOptions): WorkerSettings {
+  const files = scenarios.flatMap(({ scenario, own }) =>
+    own === null ? [] : [{ name: scenario.name, path: own.path, module: own.module }],
+  );
+  return { ...settings, files };
+}
+
+/** What one can expect of a swarm before it ends. */
+interface Ahead {
+  /** Runs of this session with canaries; Infinity if only the clock ends it. */
+  readonly runs: number;
+  readonly timeMs: number;
+}
+
+/** `134/210 runs  312 seeds/min  15 s left  2 failed` */
+export function progressLine({ made, elapsedMs }: CampaignState, { runs, timeMs }: Ahead): string {
+  const failed = made.filter((run) => !run.passed && !run.canary).length;
+  const of = Number.isFinite(runs)
+    ? `${grouped(made.length)}/${grouped(runs)} runs`
+    : plural(made.length, 'run');
+  const perMinute = made.length === 0 ? 0 : Math.round((made.length * 60_000) / Math.max(1, elapsedMs));
+  const byRuns = made.length === 0 ? Infinity : (elapsedMs * (runs - made.length)) / made.length;
+  const leftMs = Math.max(0, Math.min(byRuns, timeMs - elapsedMs));
+  const left = Number.isFinite(leftMs) ? `  ${leftText(leftMs)} left` : '';
+  return `${of}  ${grouped(perMinute)} seeds/min${left}${failed > 0 ? `  ${failed} failed` : ''}`;
+}
+
+const redrawMs = 200;
+
+/** One line on stderr that is rewritten; nothing when stderr is no terminal. */
+class SwarmProgress {
+  private readonly on: boolean;
+  private readonly ahead: Ahead;
+  private drawnAtMs = -Infinity;
+
+  constructor(ahead: Ahead, on: boolean) {
+    this.ahead = ahead;
+    this.on = on && process.stderr.isTTY;
+  }
+
+  update(state: CampaignState): void {
+    if (!this.on || state.elapsedMs - this.drawnAtMs < redrawMs) return;
+    this.drawnAtMs = state.elapsedMs;
+    rewriteLine(`swarm  ${progressLine(state, this.ahead)} `);
+  }
+
+  /** Before anything else is printed. */
+  clear(): void {
+    if (this.on) rewriteLine('');
+  }
+}
+
+/** Defines `detcd report`. */
+export function defineReport(command: CliCommand): void {
+  command
+    .explain(
+      `Reads the results that \`detcd swarm\` wrote, of one file or of all below a folder (the shards of
+      one campaign), and shows per scenario how many runs there were and failed, how fast they were and
+      which goals they reached; failures by what they have in common, each with the lines that make it
+      again; faults, failpoints and the canary.`,
+    )
+    .argument('<RESULTS>', "a swarm's folder or results file")
+    .option('--html <PAGE>', 'write a self-contained page')
+    .json()
+    .exitCodes(
+      `0 green; 1 red: a run failed, a goal was never reached, the canary was not found, or the same run
+      had two digests; 2 a mistake on the command line, or a file that is no such file; 3 green so far: a
+      shard is missing, or was stopped before its end`,
+    )
+    .runs(reportSwarm);
+}
+
+function reportSwarm(path: string, flags: JsonFlags & { readonly html?: string }): number {
+  const collected = collect(resultsFiles(path).map(readResults), {
+    allShards: statSync(path).isDirectory(),
+  });
+  const page = flags.html;
+  if (page !== undefined) write(page, swarmPage(collected));
+  if (flags.json === true) printJson(reportJson(collected));
+  else {
+    print(summary(collected, styleFor(process.stdout)));
+    if (page !== undefined) print(`  page        ${page}`);
+  }
+  return exitCodeOf(collected);
+}
+
+function write(path: string, text: string): void {
+  try {
+    writeFileSync(path, text);
+  } catch (error) {
+    throw new UsageError(`--html ${path}: can't write there: ${failureReason(error)}`);
+  }
+}

@@ -1,0 +1,54 @@
+/** `alarm list` and `alarm disarm`. */
+import type { AlarmResponse } from '../../core/api/maintenance.ts';
+import type { CtlCommand } from './command.ts';
+import { badArgs } from './failure.ts';
+import { fieldLine, headerFields, join, lines, type Shown, shownMessage } from './output.ts';
+import * as schema from '../../core/api/maintenance.ts';
+
+const alarmList: CtlCommand = {
+  name: 'alarm list',
+  usage: '',
+  summary: 'lists the alarms',
+  async run(ctl, { words }) {
+    if (words.length > 0) throw badArgs('alarm list command accepts no arguments');
+    const client = await ctl.connect();
+    ctl.show(shownAlarms(await client.call('alarm', { action: 'GET', memberID: 0n, alarm: 'NONE' })));
+  },
+};
+
+const alarmDisarm: CtlCommand = {
+  name: 'alarm disarm',
+  usage: '',
+  summary: 'ends all alarms',
+  async run(ctl, { words }) {
+    if (words.length > 0) throw badArgs('alarm disarm command accepts no arguments');
+    const client = await ctl.connect();
+    const { alarms } = await client.call('alarm', { action: 'GET', memberID: 0n, alarm: 'NONE' });
+    const ended = [];
+    for (const { memberID, alarm } of alarms) {
+      const answer = await client.call('alarm', { action: 'DEACTIVATE', memberID, alarm });
+      ended.push(...answer.alarms);
+    }
+    ctl.show(shownAlarms({ alarms: ended }));
+  },
+};
+
+/** The subcommands of `alarm`. */
+export const alarmCommands: readonly CtlCommand[] = [alarmList, alarmDisarm];
+
+function shownAlarms(response: AlarmResponse): Shown {
+  const { header, alarms } = response;
+  return shownMessage(schema.alarmResponse, response, {
+    simple: () => lines(...alarms.map(({ memberID, alarm }) => `memberID:${memberID} alarm:${alarm} `)),
+    // etcd sends no header here, on which etcdctl's own form of fields ends with a panic.
+    fields: () =>
+      join([
+        ...(header === undefined ? [] : [headerFields(header)]),
+        ...alarms.flatMap(({ memberID, alarm }) => [
+          fieldLine('MemberID', memberID),
+          fieldLine('AlarmType', alarm),
+          lines(''),
+        ]),
+      ]),
+  });
+}

@@ -1,0 +1,320 @@
+/**
+ * Directories of real members as the start of a run. One directory goes on alone, whatever cluster it is of. Of several each must be of
+ * another member of one cluster, and none may be missing.
+ */
+import { type ByteString, equalBytes, fromText, toText } from '../../core/base/bytes.ts';
+import { type NodeId, NodeIdTable } from '../../core/base/ids.ts';
+import { type Disk, DiskError } from '../../core/ports.ts';
+import { EntryType } from '../../core/raft/entry.ts';
+import { asV2, ConfChangeType } from '../../core/raft/membership.ts';
+import { confChangeOf } from '../../core/raft/wire.ts';
+import { Buckets } from '../../core/storage/backend/bucket_names.ts';
+import { readDatabase } from '../../core/storage/backend/database.ts';
+import { BackendError } from '../../core/storage/backend/page.ts';
+import {
+  formatSnapDbName,
+  parseSnapName,
+  Publisher,
+  Snapshotter,
+} from '../../core/storage/snap/snapshotter.ts';
+import { WalError } from '../../core/storage/wal/record.ts';
+import { noSnapshot, verifyWal } from '../../core/storage/wal/recover.ts';
+import { scheduledCompactKey } from '../../core/store/mvcc/compaction.ts';
+import { decodeRecord, decodeRevision, parseRevisionKey } from '../../core/store/mvcc/revision.ts';
+import { type ImportedDirectory, recordOf } from '../../sim/services/etcd/world.ts';
+import type { ImportedRecord, RunOptions } from '../../sim/trace/run_info.ts';
+import { type DumpedSnap, dumpSnaps, dumpWal, findMember, type WalDump } from './member_files.ts';
+import { grouped, plural } from '../../sim/api/format.ts';
+import { UsageError } from '../../sim/base/usage_error.ts';
+import { hexId } from './readable.ts';
+
+export interface ImportedMember {
+  /** As the person named it. */
+  readonly path: string;
+  readonly examined: Examined;
+  readonly directory: ImportedDirectory;
+}
+
+/**
+ * Reads directories of one cluster: of one member, or of all. They come in the order of their members' ids, so that it does not
+ * matter in which order they are named. Throws UsageError that names the directory.
+ */
+export function readImports(command: string, paths: readonly string[]): readonly ImportedMember[] {
+  const found = paths.map((path) => readOne(command, path));
+  found.sort((a, b) => compareIds(a.directory.node, b.directory.node));
+  checkTogether(command, found);
+  return found;
+}
+
+function compareIds(a: bigint, b: bigint): number {
+  return a < b ? -1 : a > b ? 1 : 0;
+}
+
+function readOne(command: string, path: string): ImportedMember {
+  const place = findMember(command, path);
+  if (place.wal !== 'member/wal') {
+    throw new UsageError(
+      `detcd ${command}: ${path}: expected the data directory itself, the one that holds member/.`,
+    );
+  }
+  const { disk } = place;
+  try {
+    return { path, examined: examine(disk), directory: readDirectory(disk, dumpWal(disk, place.wal)) };
+  } catch (error) {
+    if (!(error instanceof DiskError || error instanceof WalError)) throw error;
+    throw new UsageError(`detcd ${command}: ${path}: ${error.message}`);
+  }
+}
+
+/** One directory goes on alone, whatever cluster it is of; of several each must be of another member, and none may be missing. */
+function checkTogether(command: string, found: readonly ImportedMember[]): void {
+  const [first] = found;
+  if (first === undefined || found.length === 1) return;
+  const fail = (what: string): never => {
+    throw new UsageError(`detcd ${command}: ${what}`);
+  };
+  const whose = new Map<bigint, string>();
+  for (const { path, directory } of found) {
+    const { node, cluster } = directory;
+    if (cluster !== first.directory.cluster) {
+      const clusters = `${first.path} is of cluster ${hexId(first.directory.cluster)}, ${path} of cluster ${hexId(cluster)}`;
+      fail(`${clusters}: expected members of one cluster.`);
+    }
+    const other = whose.get(node);
+    if (other !== undefined) fail(`${other} and ${path} are both of member ${hexId(node)}.`);
+    whose.set(node, path);
+  }
+  // Who knows most knows the members.
+  const newest = found.reduce((a, b) =>
+    b.examined.wal.hardState.commit > a.examined.wal.hardState.commit ? b : a,
+  );
+  const { members } = newest.examined;
+  for (const { path, directory } of found) {
+    if (!members.includes(directory.node)) {
+      fail(`${path}: member ${hexId(directory.node)} is not in the cluster, by what ${newest.path} says.`);
+    }
+  }
+  const missing = members.filter((member) => !whose.has(member)).map(hexId);
+  if (missing.length > 0) {
+    const expected = `expected the directories of all ${members.length} members, or of one that goes on alone`;
+    fail(`${expected}; missing: ${missing.join(', ')}.`);
+  }
+}
+
+// --- whether they agree
+
+interface StoredRevisions {
+  /** By the database's own keys, in their order. */
+  readonly values: ReadonlyMap<ByteString, Uint8Array>;
+  /** Up to there some revisions may be gone. */
+  readonly compacted: number;
+  readonly last: number;
+}
+
+/**
+ * The first revision that two members of one cluster hold differently, in a sentence: they may hold more or fewer of them, never others. Null if
+ * there is none.
+ */
+export function firstDifference(found: readonly ImportedMember[]): string | null {
+  const [first, ...others] = found.flatMap(({ path, directory }) => {
+    const file = directory.files.find((each) => each.path === dbPath);
+    return file === undefined ? [] : [{ path, held: storedRevisions(file.bytes) }];
+  });
+  if (first === undefined) return null;
+  for (const other of others) {
+    const from = Math.max(first.held.compacted, other.held.compacted);
+    const to = Math.min(first.held.last, other.held.last);
+    const [one, two] = [first.held.values, other.held.values];
+    for (const key of [...one.keys(), ...two.keys()]) {
+      const { main } = parseRevisionKey(key).revision;
+      if (main <= from || main > to) continue;
+      const [mine, theirs] = [one.get(key), two.get(key)];
+      if (mine !== undefined && theirs !== undefined && equalBytes(mine, theirs)) continue;
+      const name = JSON.stringify(toText(decodeRecord(key, (mine ?? theirs) as Uint8Array).kv.key));
+      return `${first.path} and ${other.path} differ in the key ${name}, at revision ${main}`;
+    }
+  }
+  return null;
+}
+
+function storedRevisions(file: Uint8Array): StoredRevisions {
+  const { root } = readDatabase(file);
+  const values = new Map<ByteString, Uint8Array>();
+  const cursor = root.bucket(Buckets.key)?.cursor();
+  for (let more = cursor?.first() ?? false; more; more = cursor?.next() ?? false)
+    if (cursor !== undefined) values.set(cursor.key, cursor.value);
+  const newest = [...values.keys()].at(-1);
+  const compacted = root.bucket(Buckets.meta)?.get(scheduledCompactKey);
+  return {
+    values,
+    compacted: compacted === undefined ? 0 : decodeRevision(compacted).revision.main,
+    last: newest === undefined ? 0 : parseRevisionKey(newest).revision.main,
+  };
+}
+
+// --- a recorded run on imported directories
+
+/** Reads the directories that a trace was recorded on. Throws UsageError if they are not named, or are others. */
+export function importsFor(
+  command: string,
+  trace: string,
+  { imported }: RunOptions,
+  paths: readonly string[] = [],
+): readonly ImportedMember[] {
+  if (imported === undefined) {
+    if (paths.length === 0) return [];
+    throw new UsageError(`detcd ${command}: --import: ${trace} was not recorded on imported directories.`);
+  }
+  if (paths.length === 0) {
+    throw new UsageError(
+      `detcd ${command}: ${trace} was recorded on imported directories; name them with --import DIR...: ${imported.map(recordText).join('; ')}.`,
+    );
+  }
+  const found = readImports(command, paths);
+  if (found.length !== imported.length) {
+    throw new UsageError(
+      `detcd ${command}: --import: ${trace} was recorded on ${plural(imported.length, 'directory', 'directories')}, got ${found.length}.`,
+    );
+  }
+  found.forEach(({ path, directory }, i) => {
+    const expected = recordText(imported[i] as ImportedRecord);
+    const given = recordText(recordOf(directory));
+    if (given === expected) return;
+    throw new UsageError(
+      `detcd ${command}: --import: ${path} is not what ${trace} was recorded on: expected ${expected}, found ${given}.`,
+    );
+  });
+  return found;
+}
+
+function recordText({ member, cluster, files, bytes, crc32c }: ImportedRecord): string {
+  return `member ${member} of cluster ${cluster} with ${plural(files, 'file')}, ${grouped(bytes)} bytes, crc32c ${crc32c}`;
+}
+
+// --- one directory
+
+const walDirectory = 'member/wal';
+const snapDirectory = 'member/snap';
+const dbPath = 'member/snap/db';
+
+/** A simulated disk holds everything twice in memory. */
+const bytesMax = 256 * 1024 * 1024;
+
+/** What was found, and whether a member can start on it. */
+interface Examined {
+  readonly wal: WalDump;
+  readonly snaps: readonly DumpedSnap[];
+  /** Raft index up to which the database holds what the log says; null: there is no database that can be read. */
+  readonly appliedIndex: number | null;
+  /** Who is in the cluster as of what the log knows to be committed, learners too. */
+  readonly members: readonly bigint[];
+  /** Why a member could not start on it, in sentences; empty if it can. */
+  readonly faults: readonly string[];
+}
+
+/** Looks at a data directory as a member does that starts on it, and changes nothing. */
+export function examine(disk: Disk): Examined {
+  const wal = dumpWal(disk, walDirectory);
+  const snaps = dumpSnaps(disk, snapDirectory, wal);
+  const faults: string[] = [];
+  const newest = snaps.filter(({ status }) => status === 'valid').at(-1);
+  const mark = newest === undefined ? noSnapshot : (parseSnapName(newest.name) ?? noSnapshot);
+  try {
+    verifyWal(disk, walDirectory, mark);
+  } catch (error) {
+    if (!(error instanceof WalError || error instanceof DiskError)) throw error;
+    faults.push(error.message);
+  }
+  const appliedIndex = readAppliedIndex(disk, mark.index, faults);
+  // A snapshot that was just received is ahead of the entries.
+  const last = Math.max(wal.entries.at(-1)?.entry.index ?? 0, mark.index);
+  if (appliedIndex !== null && appliedIndex > last) {
+    faults.push(`the database holds the log up to index ${appliedIndex}, and the log ends at ${last}`);
+  }
+  const received = disk.sizeBytes(`${snapDirectory}/${formatSnapDbName(mark.index)}`) >= 0;
+  if (appliedIndex !== null && appliedIndex < mark.index && !received) {
+    faults.push(
+      `the database holds the log up to index ${appliedIndex}, its snapshot is of index ${mark.index}, and no backend came with it`,
+    );
+  }
+  return { wal, snaps, appliedIndex, members: membersOf(disk, wal, newest?.name), faults };
+}
+
+/** The snapshot's members, then what the committed entries behind it change. */
+function membersOf(disk: Disk, wal: WalDump, snapshot: string | undefined): readonly bigint[] {
+  const ids = new NodeIdTable();
+  const members = new Set<NodeId>();
+  let from = 0;
+  if (snapshot !== undefined) {
+    const { index, confState } = new Snapshotter(disk, snapDirectory, new Publisher(disk, 0), ids).load(
+      snapshot,
+    ).metadata;
+    for (const member of [...confState.voters, ...confState.learners]) members.add(member);
+    from = index;
+  }
+  for (const { entry, replaced } of wal.entries) {
+    const { index, type } = entry;
+    if (replaced || type === EntryType.normal || index <= from || index > wal.hardState.commit) continue;
+    for (const change of asV2(confChangeOf(entry, ids)).changes) {
+      if (change.type === ConfChangeType.removeNode) members.delete(change.nodeId);
+      else if (change.type !== ConfChangeType.updateNode) members.add(change.nodeId);
+    }
+  }
+  return [...members].map((member) => ids.foreign(member));
+}
+
+/** A log that is there from its first entry on needs no database: it is made again. */
+function readAppliedIndex(disk: Disk, snapshotIndex: number, faults: string[]): number | null {
+  const size = disk.sizeBytes(dbPath);
+  if (size < 0) {
+    if (snapshotIndex > 0) faults.push(`there is no ${dbPath}, and the log begins behind a snapshot`);
+    return null;
+  }
+  try {
+    const meta = readDatabase(disk.read(dbPath, 0, size)).root.bucket(Buckets.meta);
+    const bytes = meta?.get(fromText('consistent_index'));
+    if (bytes?.length !== 8) return 0;
+    return Number(new DataView(bytes.buffer, bytes.byteOffset, 8).getBigUint64(0));
+  } catch (error) {
+    if (!(error instanceof BackendError)) throw error;
+    faults.push(`${dbPath}: ${error.message}`);
+    return null;
+  }
+}
+
+/** Reads what a member needs of the directory. Throws UsageError if that is too much for a simulated disk. */
+export function readDirectory(disk: Disk, { node, cluster }: WalDump): ImportedDirectory {
+  const files: { path: string; bytes: Uint8Array }[] = [];
+  let total = 0;
+  for (const directory of [walDirectory, snapDirectory]) {
+    for (const name of disk.list(directory)) {
+      const path = `${directory}/${name}`;
+      const size = disk.sizeBytes(path);
+      // Directories, and files that a program was preparing.
+      if (size < 0 || name.endsWith('.tmp')) continue;
+      if (directory === snapDirectory && total + size > bytesMax) throw tooLarge();
+      const read = disk.read(path, 0, size);
+      const bytes = directory === walDirectory ? withoutReserve(read) : read;
+      total += bytes.length;
+      if (total > bytesMax) throw tooLarge();
+      files.push({ path, bytes });
+    }
+  }
+  return { node, cluster, directories: ['member', walDirectory, snapDirectory], files };
+}
+
+function tooLarge(): UsageError {
+  return new UsageError(
+    `the directory holds more than ${bytesMax / 1024 / 1024} MiB, too much for a simulated disk.`,
+  );
+}
+
+const pageBytes = 4096;
+
+/** A log's file without most of the zeros that etcd reserves; those left look the same to whoever reads the log's end. */
+function withoutReserve(bytes: Uint8Array): Uint8Array {
+  let end = bytes.length;
+  while (end > 0 && bytes[end - 1] === 0) end--;
+  const kept = (Math.floor(end / pageBytes) + 2) * pageBytes;
+  return bytes.slice(0, Math.min(bytes.length, kept));
+}

@@ -1,0 +1,237 @@
+/**
+ * A build is an npm tarball: detcd itself, or a person's package with their scenarios. It is packed once, by who submits it, and known by its
+ * SHA-256 from then on. A worker checks that before it unpacks anything, into a folder that is its own, and runs it only through its command line
+ * (`swarm`, `shrink`): so builds of any age work side by side, and none can take its worker down.
+ */
+import { execFile, type ExecFileOptions } from 'node:child_process';
+import { hash } from 'node:crypto';
+import { existsSync, mkdtempSync } from 'node:fs';
+import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { createRequire } from 'node:module';
+import { tmpdir } from 'node:os';
+import { basename, dirname, join, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { extract } from 'tar';
+import { packageRoot } from '../../core/serve/config/package_root.ts';
+import type { SwarmResult } from '../../sim/search/swarm.ts';
+import { catalogue } from '../../scenarios/catalogue.ts';
+import { filterTarball, type Upload } from './upload.ts';
+import { failureReason } from '../../sim/api/errors.ts';
+import { UsageError } from '../../sim/base/usage_error.ts';
+import { readResults, resultsFiles } from '../../sim/api/swarm_results.ts';
+
+export interface Build {
+  readonly name: string;
+  /** Builds of one package are its history, in the order in which they were submitted. */
+  readonly package: string;
+  readonly sha256: string;
+  readonly tarball: Uint8Array;
+}
+
+/** It is not what was submitted. */
+export class ForgedBuild extends UsageError {}
+
+export const ownFolder = fileURLToPath(packageRoot);
+
+interface Manifest {
+  readonly name?: string;
+  readonly dependencies?: Readonly<Record<string, string>>;
+  readonly mutants?: readonly string[];
+}
+
+const manifestIn = async (folder: string): Promise<Manifest> =>
+  JSON.parse(await readFile(join(folder, 'package.json'), 'utf8'));
+
+/** Returns what it printed. Builds are not told where the database is. */
+function run(
+  command: string,
+  args: readonly string[],
+  options: ExecFileOptions,
+  goodCodes: unknown[] = [],
+): Promise<string> {
+  const open = Object.entries(process.env).filter(([name]) => !/^(?:DETCD_DB|DETCD_WEBHOOK|PG)/.test(name));
+  const env = { ...Object.fromEntries(open), ...options.env };
+  return new Promise((done, fail) =>
+    execFile(
+      command,
+      args,
+      { ...options, env, encoding: 'utf8', maxBuffer: Infinity, killSignal: 'SIGKILL' },
+      (error, out, said) => {
+        if (error === null || (goodCodes.includes(error.code) && out !== '')) return done(out);
+        const words =
+          said.trim().split('\n').slice(0, 6).join('\n') ||
+          `${basename(command)}: ${error.signal ?? failureReason(error)}`;
+        fail(Object.assign(new UsageError(words), { cause: error.code }));
+      },
+    ),
+  );
+}
+
+/** A folder for builds, gone when this is closed. */
+export class Workshop {
+  private folder: string | null = null;
+
+  private newFolder(): Promise<string> {
+    try {
+      this.folder ??= mkdtempSync(join(tmpdir(), 'detcd-fleet-'));
+    } catch (error) {
+      throw new UsageError(`builds need a folder in ${tmpdir()}: ${failureReason(error)}`);
+    }
+    return mkdtemp(join(this.folder, 'work-'));
+  }
+
+  /**
+   * `ref`: a tarball, a folder, a commit of the repository here, or `NAME@VERSION` of a registry.
+   * Secrets and run output are removed, except for the files in `include`.
+   */
+  async pack(ref: string, include: readonly string[] = []): Promise<Omit<Build, 'package'> & Upload> {
+    const commitOf = (name: string, cwd: string) =>
+      run('git', ['log', '-1', '--format=%h %s', '--end-of-options', name, '--'], { cwd }).then(
+        (out) => out.trim(),
+        () => null,
+      );
+    let [file, name] = [ref, basename(resolve(ref))];
+    let directory: string | null = null;
+    if (!(ref.endsWith('.tgz') && existsSync(ref))) {
+      const [cwd, isHere] = [await this.newFolder(), existsSync(ref)];
+      const commit = isHere ? await commitOf('HEAD', ref) : await commitOf(ref, '.');
+      if (!isHere && commit === null && !/^[\w@].*@/.test(ref))
+        throw new UsageError(
+          `--build: expected a tarball, a folder, a commit or NAME@VERSION, and found no "${ref}".`,
+        );
+      const source = isHere ? resolve(ref) : commit === null ? ref : await this.checkOut(ref);
+      if (isHere || commit !== null) directory = source;
+      await run('npm', ['pack', '--loglevel=error', source], { cwd });
+      file = join(cwd, (await readdir(cwd))[0] ?? '');
+      name = commit === null || source.includes('node_modules') ? basename(file, '.tgz') : commit;
+    }
+    const options = { scratch: await this.newFolder(), source: directory, include };
+    const upload = await filterTarball(file, options).catch((error: unknown) => {
+      throw error instanceof UsageError
+        ? error
+        : new UsageError(`--build ${ref}: can't read it as an npm package: ${failureReason(error)}`);
+    });
+    const sha256 = hash('sha256', upload.tarball);
+    return { name: `${name.slice(0, 60)} (${sha256.slice(0, 8)})`, sha256, ...upload };
+  }
+
+  private async checkOut(commit: string): Promise<string> {
+    const cwd = await this.newFolder();
+    await run('git', ['archive', '--output', `${cwd}.tar`, commit], {});
+    await extract({ file: `${cwd}.tar`, cwd });
+    if (existsSync(join(cwd, 'package-lock.json'))) await run('npm', ['ci', '--loglevel=error'], { cwd });
+    await run('npm', ['run', 'build', '--if-present'], { cwd });
+    return cwd;
+  }
+
+  /** Throws ForgedBuild. */
+  async unpack({ name, sha256, tarball }: Omit<Build, 'package'>, signal?: AbortSignal): Promise<Unpacked> {
+    const found = hash('sha256', tarball);
+    if (found !== sha256)
+      throw new ForgedBuild(
+        `the build ${name} was submitted with SHA-256 ${sha256} and now has ${found}: it is not run.`,
+      );
+    const cwd = await this.newFolder();
+    await writeFile(`${cwd}.tgz`, tarball);
+    const manifest = await extract({ file: `${cwd}.tgz`, cwd, strip: 1, strict: true })
+      .then(() => manifestIn(cwd))
+      .catch((error: unknown) =>
+        Promise.reject(new UsageError(`${name}: can't unpack it as an npm package: ${failureReason(error)}`)),
+      );
+    await rm(`${cwd}.tgz`);
+    await supply(cwd, manifest);
+    return new Unpacked(cwd, manifest, signal);
+  }
+
+  async close(): Promise<void> {
+    if (this.folder !== null) await rm(this.folder, { recursive: true, force: true, maxRetries: 3 });
+  }
+}
+
+/** Its dependencies: the worker's own where it asks for the same, else from the registry, without their scripts. */
+async function supply(cwd: string, manifest: Manifest): Promise<void> {
+  const { detcd: _, ...dependencies } = manifest.dependencies ?? {};
+  const own = (await manifestIn(ownFolder)).dependencies ?? {};
+  const missing = Object.keys(dependencies).filter((name) => !existsSync(join(cwd, 'node_modules', name)));
+  const link = async (name: string, target: string): Promise<void> => {
+    const path = join(cwd, 'node_modules', name);
+    await mkdir(dirname(path), { recursive: true });
+    if (!existsSync(path)) await symlink(target, path, 'junction');
+  };
+  if (missing.every((name) => own[name] === dependencies[name])) {
+    for (const name of missing) {
+      const places = createRequire(import.meta.url).resolve.paths(name) ?? [];
+      await link(name, places.map((place) => join(place, name)).find((place) => existsSync(place)) ?? name);
+    }
+  } else {
+    await writeFile(
+      join(cwd, 'package.json'),
+      JSON.stringify({ ...manifest, dependencies, devDependencies: {} }),
+    );
+    await run('npm', ['install', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'], { cwd });
+  }
+  await link('detcd', ownFolder);
+}
+
+export class Unpacked {
+  readonly manifest: Manifest;
+  private readonly folder: string;
+  private readonly signal: AbortSignal | undefined;
+
+  constructor(folder: string, manifest: Manifest, signal: AbortSignal | undefined) {
+    this.folder = folder;
+    this.manifest = manifest;
+    this.signal = signal;
+  }
+
+  private async detcd<Result>(
+    args: readonly string[],
+    read: (out: string, printed: string) => Result,
+    env = {},
+  ): Promise<Awaited<Result>> {
+    const { folder: cwd, signal } = this;
+    const out = await mkdtemp(`${cwd}-out-`);
+    const bin = existsSync(join(cwd, 'bin/detcd.mjs')) ? 'bin/detcd.mjs' : 'node_modules/detcd/bin/detcd.mjs';
+    try {
+      return await read(
+        out,
+        await run(
+          process.execPath,
+          [bin, ...args, '--jobs=1', '--json', '--out', out],
+          { cwd, env, signal },
+          [1],
+        ),
+      );
+    } finally {
+      await rm(out, { recursive: true, force: true });
+    }
+  }
+
+  /** What a swarm of this build takes for all its scenarios. It makes one run, so that a mistake is told to who submits it. */
+  scenariosFor(args: readonly string[]): Promise<readonly string[]> {
+    return this.detcd(
+      ['swarm', ...args, '--seeds=1'],
+      (out) =>
+        readResults(resultsFiles(out)[0] ?? out).sessions[0]?.scenarios ?? catalogue.map(({ name }) => name),
+    );
+  }
+
+  swarm(args: readonly string[], env = {}): Promise<readonly SwarmResult[]> {
+    return this.detcd(
+      ['swarm', ...args, '--no-canary'],
+      (out) => readResults(resultsFiles(out)[0] ?? out).results,
+      env,
+    );
+  }
+
+  shrink(args: readonly string[]): Promise<{ readonly left: readonly string[]; readonly trace: Buffer }> {
+    return this.detcd(['shrink', ...args], async (out, printed) => ({
+      left: JSON.parse(printed).left,
+      trace: await readFile(join(out, 'trace.detcd')),
+    }));
+  }
+
+  remove(): Promise<void> {
+    return rm(this.folder, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,267 @@
+/**
+ * Where a fleet keeps all that it knows: a Postgres, or the same in a folder (PGlite). Each fleet has two schemas of its own, `detcd_NAME` for the
+ * tables below and `detcd_NAME_queue` for pg-boss. Whatever the database refuses becomes a sentence, and no sentence has a password.
+ *
+ *     build  ──<  campaign  ──<  strand: one scenario's seeds  ──<  result: one seed
+ *                     └──────<  failure: one cause                  batch: who did how much, and what it reached
+ */
+import { existsSync, readdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type PgBoss from 'pg-boss';
+import { DataLock } from '../../core/serve/host/data_lock.ts';
+import { failureReason } from '../../sim/api/errors.ts';
+import { UsageError } from '../../sim/base/usage_error.ts';
+
+/** `fleet.` in a statement stands for the fleet's schema. */
+export type Sql = <Row = never>(text: string, ...values: unknown[]) => Promise<Row[]>;
+
+/** Of the tables and of the jobs. */
+const format = 1;
+const postgresMin = 13;
+export const queueName = 'jobs';
+
+const tables = `
+  create table fleet.builds (id serial primary key, sha256 text not null, package text not null, name text not null, tarball bytea not null);
+  create table fleet.campaigns (
+    id serial primary key, build int not null references fleet.builds, scenarios jsonb not null, flags jsonb not null, seeds bigint, mutants jsonb,
+    batch_ms int not null, stopped boolean not null default false, trouble text, troubles int not null default 0);
+  create table fleet.strands (
+    id serial primary key, campaign int not null references fleet.campaigns, scenario text not null,
+    first_seed bigint not null, next_seed bigint not null, end_seed bigint, turn float8 not null default 0,
+    done bigint not null default 0, failed bigint not null default 0, wall_ms bigint not null default 0);
+  create index on fleet.strands (campaign);
+  create index on fleet.strands (campaign) where end_seed is null or next_seed < end_seed;
+  create table fleet.results (seed bigint, strand int, passed boolean not null, digest text, primary key (strand, seed));
+  create table fleet.batches (
+    ended timestamptz not null default now(), machine text not null, seeds int not null, wall_ms int not null, goals jsonb, failpoints jsonb);
+  create index on fleet.batches (ended);
+  create table fleet.failures (
+    id serial primary key, package text not null, signature text not null, sentence text not null,
+    strand int not null references fleet.strands, seed bigint not null, seeds bigint not null, last_seen timestamptz not null default now(),
+    last_build int not null, first_bad int, closed_by int, shrunk jsonb not null default '[]', trace bytea);
+  create unique index on fleet.failures (package, md5(signature)) where closed_by is null;
+  create table fleet.format as select ${format} as format;`;
+
+/** It may pass: a worker waits, and tries again. */
+export class DatabaseError extends UsageError {}
+
+type Query = (text: string, values: unknown[]) => Promise<{ readonly rows?: unknown[] }>;
+
+interface Driver {
+  /** For people. */
+  readonly place: string;
+  /** A connection for this work alone; if the work fails, no transaction is left open. */
+  lend<Result>(work: (query: Query) => Promise<Result>): Promise<Result>;
+  close(): Promise<void>;
+}
+
+async function serverAt(address: string, connections: number): Promise<Driver> {
+  const url = URL.parse(address);
+  // A password with a slash or a hash in it would be read as something else, and shown.
+  if (
+    url === null ||
+    !/^postgres(?:ql)?:$/.test(url.protocol) ||
+    (url.pathname + url.search + url.hash).includes('@')
+  )
+    throw new UsageError(
+      '--db: expected a folder, or postgres://USER:PASSWORD@HOST:PORT/DATABASE with special characters percent-encoded.',
+    );
+  const { default: pg } = await import('pg');
+  pg.types.setTypeParser(pg.types.builtins.INT8, Number);
+  const timeouts = { connectionTimeoutMillis: 10_000, query_timeout: 60_000, idleTimeoutMillis: 1000 };
+  const pool = new pg.Pool({
+    connectionString: address,
+    application_name: 'detcd fleet',
+    max: connections,
+    ...timeouts,
+  });
+  // Whoever uses a broken connection next hears of it.
+  pool.on('error', () => undefined).on('connect', (client) => client.on('error', () => undefined));
+  return {
+    place: url.host + url.pathname,
+    async lend(work) {
+      const client = await pool.connect();
+      const done = work((text, values) => client.query(text, values));
+      done.then(
+        () => client.release(),
+        () => client.release(true),
+      );
+      return done;
+    },
+    close: () => pool.end(),
+  };
+}
+
+async function embeddedIn(folder: string, creates: boolean): Promise<Driver> {
+  const data = join(folder, 'postgres');
+  if (!creates && !existsSync(data))
+    throw new UsageError(
+      `there is no fleet in ${folder}: \`detcd fleet submit\` makes one, --db names another.`,
+    );
+  const { PGlite } = await import('@electric-sql/pglite');
+  let lock: DataLock;
+  try {
+    lock = DataLock.take(folder);
+  } catch (error) {
+    throw new UsageError(
+      `${failureReason(error)}. A folder serves one command at a time: look on with \`work --listen\`, or use a Postgres.`,
+    );
+  }
+  // It may lie in a person's package: neither git nor a build is to take it along.
+  if (readdirSync(folder).length === 1) writeFileSync(join(folder, '.gitignore'), '*\n');
+  const db = new PGlite(data);
+  const query: Query = async (text, values) =>
+    values.length > 0 ? db.query(text, values) : ((await db.exec(text)).at(-1) ?? {});
+  let free: Promise<unknown> = Promise.resolve();
+  return {
+    place: folder,
+    lend(work) {
+      const done = free.then(() => work(query));
+      free = done.catch(() => db.exec('rollback').catch(() => undefined));
+      return done;
+    },
+    close: () =>
+      free
+        .then(() => db.close())
+        .catch(() => undefined)
+        .finally(() => lock.release()),
+  };
+}
+
+/** By the beginning of Postgres' code, or Node's. */
+const remedies: readonly (readonly [code: RegExp, words: string])[] = [
+  [/^(?:ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH)/, 'Is a Postgres running there?'],
+  [/^3D/, 'Make it first, with createdb.'],
+  [/^28/, 'Check the user and the password.'],
+  [
+    /^42501/,
+    'The user needs CREATE on the database to make a fleet, and rights on its two schemas to use it (docs/FLEET.md).',
+  ],
+  [
+    /^53100/,
+    'Its disk is full. Nothing was half written, and workers keep their results until there is room.',
+  ],
+];
+
+export interface Opening {
+  /** A URL or a folder. */
+  readonly address: string;
+  readonly name: string;
+  /** Whether the fleet is made if it is not there. */
+  readonly creates: boolean;
+  readonly connections?: number;
+}
+
+export class Database {
+  readonly name: string;
+  readonly boss: PgBoss;
+  private readonly driver: Driver;
+
+  private constructor(driver: Driver, name: string, Boss: typeof PgBoss) {
+    this.driver = driver;
+    this.name = name;
+    this.boss = new Boss({
+      ...within(this.sql),
+      schema: `detcd_${name}_queue`,
+      supervise: false,
+      schedule: false,
+    });
+  }
+
+  /** Throws UsageError. */
+  static async open({ address, name, creates, connections = 4 }: Opening): Promise<Database> {
+    if (!/^[a-z][a-z0-9]{0,29}$/.test(name))
+      throw new UsageError(`--fleet: expected small letters and digits.`);
+    const { default: Boss } = await import('pg-boss');
+    const driver = /:\/|:.*@|password=/.test(address)
+      ? await serverAt(address, connections)
+      : await embeddedIn(address, creates);
+    const db = new Database(driver, name, Boss);
+    try {
+      await db.transaction((sql) => db.prepare(sql, creates ? Boss : null));
+      return db;
+    } catch (error) {
+      await db.close();
+      throw error;
+    }
+  }
+
+  /** All of a new fleet in one transaction, also its queue: many workers may begin at once, and any may die. */
+  private async prepare(sql: Sql, Boss: typeof PgBoss | null): Promise<void> {
+    const {
+      name,
+      driver: { place },
+    } = this;
+    const [server] = await sql<{ major: number }>(
+      `select current_setting('server_version_num')::int / 10000 as major`,
+    );
+    if ((server?.major ?? 0) < postgresMin)
+      throw new UsageError(`${place}: expected Postgres ${postgresMin} or later, found ${server?.major}.`);
+    await sql(`select pg_advisory_xact_lock(hashtext('fleet.format'))`);
+    const schemas = await sql<{ name: string; marked: boolean }>(`
+      select substr(nspname, 7) as name, exists (select from pg_class where relnamespace = n.oid and relname = 'format') as marked
+      from pg_namespace n where nspname ~ '^detcd_[a-z0-9]+$'`);
+    const own = schemas.find((each) => each.name === name);
+    if (own?.marked === false)
+      throw new UsageError(`${place}: the schema detcd_${name} is somebody else's: choose another --fleet.`);
+    if (own === undefined) {
+      const others = schemas.map((each) => each.name).join(', ') || 'none';
+      if (Boss === null)
+        throw new UsageError(
+          `${place} has no fleet "${name}" (it has: ${others}): \`detcd fleet submit\` makes one.`,
+        );
+      await sql(
+        `create schema detcd_${name}; ${tables} ${Boss.getConstructionPlans(`detcd_${name}_queue`).replace(/^\s*BEGIN;|COMMIT;\s*$/g, '')}`,
+      );
+      await new Boss({ ...within(sql), schema: `detcd_${name}_queue` }).createQueue(queueName);
+    }
+    const [found] = await sql<{ format: number }>('select format from fleet.format');
+    if (found?.format !== format)
+      throw new UsageError(
+        `${place}: the fleet "${name}" has format ${found?.format}, this detcd knows ${format}: use the detcd that made it, or another --fleet.`,
+      );
+  }
+
+  readonly sql: Sql = (text, ...values) => this.connected((sql) => sql(text, ...values));
+
+  /** A worker that is cut off within one holds no lock for long. */
+  transaction<Result>(
+    work: (sql: Sql) => Promise<Result>,
+    mode: 'read write' | 'read only' = 'read write',
+  ): Promise<Result> {
+    return this.connected(async (sql) => {
+      await sql(`begin ${mode}; set local idle_in_transaction_session_timeout = '30s'`);
+      const result = await work(sql);
+      await sql('commit');
+      return result;
+    });
+  }
+
+  private async connected<Result>(work: (sql: Sql) => Promise<Result>): Promise<Result> {
+    const placed = (text: string): string => text.replace(/\bfleet(?=\.|_queue\.)/g, `detcd_${this.name}`);
+    try {
+      return await this.driver.lend((query) =>
+        work(async (text, ...values) => ((await query(placed(text), values)).rows ?? []) as never),
+      );
+    } catch (error) {
+      if (error instanceof UsageError) throw error;
+      const { code = '', message } = error as NodeJS.ErrnoException;
+      const [, remedy = ''] = remedies.find(([pattern]) => pattern.test(code)) ?? [];
+      // Rights and mistakes in a statement do not pass by waiting.
+      throw new (code.startsWith('42') ? UsageError : DatabaseError)(
+        `the database at ${this.driver.place}: ${message || code}. ${remedy}`.trim(),
+      );
+    }
+  }
+
+  close(): Promise<void> {
+    return this.driver.close();
+  }
+}
+
+/** Makes a call of pg-boss a part of this transaction. */
+export function within(sql: Sql): { readonly db: PgBoss.Db } {
+  return {
+    db: { executeSql: async (text, values?: unknown[]) => ({ rows: await sql(text, ...(values ?? [])) }) },
+  };
+}

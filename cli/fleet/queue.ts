@@ -1,0 +1,348 @@
+/**
+ * What a fleet does next, and why each seed counts once.
+ *
+ *     plan      a strand's next seeds become a job        in one transaction: no seed is in two jobs, or in none
+ *     take      pg-boss lends a job; its worker renews the loan, and one that is not renewed goes to somebody else
+ *     finish    the job goes and its results come         in one transaction: of two who ran it, the second finds no job and writes nothing
+ *
+ * Jobs are planned only when none waits. So the queue stays short, each batch is sized by what its scenario has cost so far, and a new build
+ * is next. Whichever worker finds the queue empty plans for all: a fleet has no leader.
+ */
+import type { SwarmResult } from '../../sim/search/swarm.ts';
+import type { Build } from './builds.ts';
+import { type Database, queueName, type Sql, within } from './database.ts';
+import { violationText } from '../../sim/api/format.ts';
+
+export interface Batch {
+  readonly kind: 'seeds';
+  readonly campaign: number;
+  readonly strand: number;
+  readonly from: number;
+  readonly count: number;
+}
+
+/** Of a failure: shrink and bisect it; tell the team; see whether a new build has it, too. */
+export interface Errand {
+  readonly kind: 'examine' | 'tell' | 'recheck';
+  readonly failure: number;
+  readonly build?: number;
+}
+
+export interface Job {
+  readonly id: string;
+  readonly data: Batch | Errand;
+  readonly retryCount: number;
+}
+
+/** Within a rank, newer campaigns first. */
+const ranks = { mutants: 0, forever: 1, moreSeeds: 2, newBuild: 3, errand: 4 };
+export const loanSeconds = Number(process.env['DETCD_LOAN_SECONDS']) || 60;
+const batchSeedsMax = 10_000;
+const plannedMax = 200;
+/** How much more a scenario gets that has failed within a day. */
+const findersShare = 4;
+
+async function enqueue(
+  db: Database,
+  sql: Sql,
+  jobs: readonly (readonly [rank: number, data: Batch | Errand])[],
+): Promise<void> {
+  const always = { name: queueName, expireInSeconds: loanSeconds, retryLimit: 2 ** 30 };
+  const all = jobs.map(([rank, data]) => ({
+    ...always,
+    data,
+    priority: rank * 2 ** 28 + (data.kind === 'seeds' ? data.campaign : 0),
+  }));
+  if (all.length > 0) await db.boss.insert(all, within(sql));
+}
+
+export function sendOn(db: Database, sql: Sql, ...errands: Errand[]): Promise<void> {
+  return enqueue(
+    db,
+    sql,
+    errands.map((errand) => [ranks.errand, errand]),
+  );
+}
+
+export interface Campaign {
+  readonly build: Build;
+  /** Names, or paths within the build. */
+  readonly scenarios: readonly string[];
+  /** For `detcd swarm`: sizes, planted bugs. */
+  readonly flags: readonly string[];
+  /** Of all scenarios together, as in a swarm; null: for ever. */
+  readonly seeds: number | null;
+  /** Null: 1, and for ever the first that nobody has tried. */
+  readonly from: number | null;
+  readonly batchMs: number;
+  /** Names of mistakes that the build can switch on: then each is one seed, and gets a swarm of `seeds`. */
+  readonly mutants: readonly string[] | null;
+}
+
+/** Returns the campaign's number. One for ever takes the place of those for ever that share a scenario and their flags with it. */
+export function submit(
+  db: Database,
+  { build, scenarios, flags, seeds, from, batchMs, mutants }: Campaign,
+): Promise<number> {
+  const asked = [JSON.stringify(scenarios), JSON.stringify(flags)];
+  return db.transaction(async (sql) => {
+    await sql(`select pg_advisory_xact_lock(hashtext('fleet.strands'))`);
+    const [{ id: stored } = { id: 0 }] = await sql<{ id: number }>(
+      // What comes back after another, as by a revert, has a new place in the history.
+      `with same as (update fleet.builds set tarball = $4 where sha256 = $1 and id = (select max(id) from fleet.builds where package = $2) returning id),
+       new as (insert into fleet.builds (sha256, package, name, tarball) select $1, $2, $3, $4 where not exists (select from same) returning id)
+       select id from same union select id from new`,
+      build.sha256,
+      build.package,
+      build.name,
+      build.tarball,
+    );
+    const older = await sql<{ id: number }>(
+      `select c.id from fleet.campaigns c join fleet.builds b on b.id = build
+       where seeds is null and not stopped and package = $1 and scenarios ?| array(select jsonb_array_elements_text($2::text::jsonb))
+         and flags = $3::text::jsonb`,
+      build.package,
+      ...asked,
+    );
+    if (seeds === null) for (const each of older) await stop(sql, each.id);
+    const [{ id } = { id: 0 }] = await sql<{ id: number }>(
+      `insert into fleet.campaigns (build, seeds, batch_ms, mutants, scenarios, flags) values ($1, $2, $3, $4::text::jsonb, $5::text::jsonb, $6::text::jsonb) returning id`,
+      stored,
+      seeds,
+      batchMs,
+      mutants && JSON.stringify(mutants),
+      ...asked,
+    );
+    const shares = scenarios.map((scenario, at) => ({
+      scenario,
+      count: seeds && Math.ceil((seeds - at) / scenarios.length),
+    }));
+    await sql(
+      `insert into fleet.strands (campaign, scenario, first_seed, next_seed, end_seed)
+       select $1, scenario, first, first, first + count from jsonb_to_recordset($2::text::jsonb) as asked (scenario text, count bigint),
+       lateral (select coalesce($3::bigint, (select max(next_seed) from fleet.strands where scenario = asked.scenario and count is null), 1) as first) f`,
+      id,
+      JSON.stringify(mutants === null ? shares : [{ scenario: 'mutants', count: mutants.length }]),
+      mutants === null ? from : 0,
+    );
+    const open = await sql<{ id: number }>(
+      'select id from fleet.failures where closed_by is null and package = $1 and last_build < $2',
+      build.package,
+      stored,
+    );
+    await sendOn(
+      db,
+      sql,
+      ...open.map(({ id: failure }): Errand => ({ kind: 'recheck', failure, build: stored })),
+    );
+    if (mutants === null) await planSome(db, sql, scenarios.length);
+    return id;
+  });
+}
+
+/** Batches that run still count; the seeds of those that wait are untried again. False: there is no such campaign. */
+export async function stop(sql: Sql, campaign: number): Promise<boolean> {
+  await sql(`select pg_advisory_xact_lock(hashtext('fleet.strands'))`);
+  await sql(
+    `with gone as (delete from fleet_queue.job where state < 'active' and (data ->> 'campaign')::int = $1 returning data)
+     update fleet.strands set next_seed = least(next_seed, (select min((data ->> 'from')::bigint) from gone where (data ->> 'strand')::int = id))
+     where campaign = $1`,
+    campaign,
+  );
+  await sql('update fleet.strands set end_seed = next_seed where campaign = $1', campaign);
+  return (
+    (await sql('update fleet.campaigns set stopped = true where id = $1 returning id', campaign)).length > 0
+  );
+}
+
+interface OpenStrand {
+  readonly id: number;
+  readonly campaign: number;
+  readonly first_seed: number;
+  next_seed: number;
+  readonly end_seed: number | null;
+  /** Grows with each batch, and more slowly for finders: the lowest is next (stride scheduling). */
+  turn: number;
+  /** Seeds that fill a batch; null until one is measured. */
+  readonly fitting: number | null;
+  readonly is_mutants: boolean;
+  readonly is_finder: boolean;
+}
+
+function rankOf({ is_mutants, first_seed, next_seed, end_seed }: OpenStrand): number {
+  if (is_mutants) return ranks.mutants;
+  return next_seed === first_seed ? ranks.newBuild : end_seed === null ? ranks.forever : ranks.moreSeeds;
+}
+
+/** What has an end goes before what has none, the newest first; campaigns for ever share what is left. */
+function byUrgency(a: OpenStrand, b: OpenStrand): number {
+  const age = ({ end_seed, campaign }: OpenStrand): number => (end_seed === null ? 0 : campaign);
+  return rankOf(b) - rankOf(a) || age(b) - age(a) || a.turn - b.turn || a.id - b.id;
+}
+
+async function planSome(db: Database, sql: Sql, wanted: number): Promise<void> {
+  const strands = await sql<OpenStrand>(`
+    select s.*, batch_ms * done / nullif(wall_ms, 0) as fitting, mutants is not null as is_mutants, scenario in (
+      select scenario from fleet.failures join fleet.strands found on found.id = strand where last_seen > now() - interval '1 day') as is_finder
+    from fleet.strands s join fleet.campaigns c on c.id = campaign where end_seed is null or next_seed < end_seed`);
+  // Who comes new has no claim to all the turns that the others have had.
+  const latest = strands.reduce(
+    (most, { turn, end_seed }) => (end_seed === null ? Math.max(most, turn) : most),
+    0,
+  );
+  const [jobs, moved]: [[number, Batch][], Set<OpenStrand>] = [[], new Set()];
+  while (jobs.length < wanted) {
+    const [strand] = strands.filter(({ next_seed, end_seed }) => next_seed !== end_seed).sort(byUrgency);
+    if (strand === undefined) break;
+    const { id, campaign, next_seed: from, end_seed, fitting, is_mutants } = strand;
+    const count = is_mutants
+      ? 1
+      : Math.min(Math.max(1, fitting ?? 4), batchSeedsMax, (end_seed ?? Infinity) - from);
+    jobs.push([rankOf(strand), { kind: 'seeds', campaign, strand: id, from, count }]);
+    strand.next_seed += count;
+    strand.turn = Math.max(strand.turn, latest - 1) + (strand.is_finder ? 1 / findersShare : 1);
+    moved.add(strand);
+  }
+  await enqueue(db, sql, jobs);
+  await sql(
+    `update fleet.strands s set next_seed = m.next_seed, turn = m.turn
+     from jsonb_to_recordset($1::text::jsonb) as m (id int, next_seed bigint, turn float8) where s.id = m.id`,
+    JSON.stringify([...moved]),
+  );
+}
+
+export async function countJobs(sql: Sql): Promise<{ readonly waiting: number; readonly running: number }> {
+  const [counts = { waiting: 0, running: 0 }] = await sql<{ waiting: number; running: number }>(
+    `select count(*) filter (where state < 'active') as waiting, count(*) filter (where state = 'active') as running from fleet_queue.job`,
+  );
+  return counts;
+}
+
+/** `done`: nothing is left, and nobody works. Null: ask again soon. */
+export async function take(db: Database): Promise<Job | 'done' | null> {
+  const fetch = async () =>
+    (await db.boss.fetch<Job['data']>(queueName, { includeMetadata: true }))[0] ?? null;
+  const job = await fetch();
+  if (job !== null) return job;
+  const isDone = await db.transaction(async (sql) => {
+    const [planner] = await sql<{ mine: boolean }>(
+      `select pg_try_advisory_xact_lock(hashtext('fleet.strands')) as mine`,
+    );
+    if (planner?.mine !== true) return false;
+    const before = await countJobs(sql);
+    await planSome(db, sql, Math.min(plannedMax, 2 + before.running) - before.waiting);
+    return before.running + before.waiting + (await countJobs(sql)).waiting === 0;
+  });
+  return isDone ? 'done' : fetch();
+}
+
+/** pg-boss 10 counts a loan from its start, and has no call to move that. */
+export async function renew(db: Database, jobs: readonly string[]): Promise<void> {
+  await db.sql(
+    `update fleet_queue.job set started_on = now() where name = $1 and id = any ($2::uuid[]) and state = 'active'`,
+    queueName,
+    jobs,
+  );
+}
+
+/** Ends the job and writes what it found, both or neither. False: somebody else has. */
+export function finish(db: Database, { id }: Job, write: (sql: Sql) => Promise<unknown>): Promise<boolean> {
+  return db.transaction(async (sql) => {
+    const { affected } = (await db.boss.deleteJob(queueName, id, within(sql))) as unknown as {
+      affected: number;
+    };
+    if (affected === 1) await write(sql);
+    return affected === 1;
+  });
+}
+
+/** What a batch's seeds are run with. */
+export interface Strand extends Pick<Campaign, 'scenarios' | 'flags' | 'seeds' | 'mutants'> {
+  readonly id: number;
+  readonly scenario: string;
+  readonly build: number;
+  readonly package: string;
+  readonly stopped: boolean;
+}
+
+export async function strandOf(sql: Sql, id: number): Promise<Strand> {
+  const [strand] = await sql<Strand>(
+    `select s.id, scenario, scenarios, flags, seeds, mutants, stopped, build, package
+     from fleet.strands s join fleet.campaigns c on c.id = campaign join fleet.builds b on b.id = build where s.id = $1`,
+    id,
+  );
+  return strand as Strand;
+}
+
+export type Result = Pick<
+  SwarmResult,
+  'seed' | 'passed' | 'digest' | 'wallMs' | 'reached' | 'missed' | 'failpoints' | 'failures'
+>;
+
+/** Postgres takes neither in a text. */
+export const storable = (text: string): string => text.replace(/[\0\p{Surrogate}]/gu, '\ufffd');
+
+export async function record(
+  db: Database,
+  sql: Sql,
+  strand: Strand,
+  machine: string,
+  results: readonly Result[],
+): Promise<void> {
+  const [goals, failpoints] = [new Map<string, number>(), new Map<string, number>()];
+  const add = (counts: Map<string, number>, name: string, more: number) =>
+    counts.set(name, (counts.get(name) ?? 0) + more);
+  const causes = new Map<string, Result[]>();
+  for (const result of results) {
+    for (const goal of [...result.reached, ...result.missed])
+      add(goals, `${strand.scenario}: ${goal}`, Number(result.reached.includes(goal)));
+    for (const [site, times] of Object.entries(result.failpoints ?? {})) add(failpoints, site, times);
+    for (const { signature } of result.failures.slice(0, 1))
+      causes.set(signature, [...(causes.get(signature) ?? []), result]);
+  }
+  // In one order everywhere, or two workers could wait for each other.
+  for (const [, failed] of [...causes].sort(([a], [b]) => (a < b ? -1 : 1)))
+    await recordFailure(db, sql, strand, failed);
+  await sql(
+    `with seeds as (insert into fleet.results select seed, $1, passed, digest from jsonb_to_recordset($2::text::jsonb) as r (seed bigint, passed boolean, digest text)),
+     batch as (insert into fleet.batches (machine, seeds, wall_ms, goals, failpoints) values ($3, $4::int, $5::int, $6::text::jsonb, $7::text::jsonb))
+     update fleet.strands set done = done + $4::int, wall_ms = wall_ms + $5::int, failed = failed + $8 where id = $1`,
+    strand.id,
+    JSON.stringify(results, ['seed', 'passed', 'digest']),
+    machine,
+    results.length,
+    results.reduce((sum, { wallMs }) => sum + wallMs, 1),
+    JSON.stringify(Object.fromEntries(goals)),
+    JSON.stringify(Object.fromEntries(failpoints)),
+    results.filter(({ passed }) => !passed).length,
+  );
+}
+
+/** A cause is news once. In a build from before its mend it is none; after its mend it is news again. */
+async function recordFailure(
+  db: Database,
+  sql: Sql,
+  strand: Strand,
+  failed: readonly Result[],
+): Promise<void> {
+  const {
+    seed,
+    failures: [failure = { signature: '', id: '', message: '' }],
+  } = failed[0] as Result;
+  const cause = [strand.package, storable(failure.signature), strand.build, failed.length];
+  await sql(`select pg_advisory_xact_lock(hashtext('fleet.failures'), hashtext($1))`, cause[1]);
+  const known = await sql(
+    `update fleet.failures set seeds = seeds + $4, last_seen = now(), last_build = greatest(last_build, $3) where id = (
+       select min(id) from fleet.failures where package = $1 and signature = $2 and (closed_by is null or closed_by > $3)) returning id`,
+    ...cause,
+  );
+  if (known.length > 0) return;
+  const made = await sql<{ id: number }>(
+    'insert into fleet.failures (package, signature, last_build, seeds, sentence, strand, seed) values ($1, $2, $3, $4, $5, $6, $7) returning id',
+    ...cause,
+    storable(violationText(failure)),
+    strand.id,
+    Number(seed),
+  );
+  await sendOn(db, sql, ...made.map(({ id }): Errand => ({ kind: 'examine', failure: id })));
+}

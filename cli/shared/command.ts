@@ -1,0 +1,98 @@
+/** What every command of `detcd` shares. It must not import the simulator, which would slow down `--help`. */
+import { Command, type Option } from 'commander';
+import { printOut } from '../../core/serve/host/printing.ts';
+import { wrapped } from '../../sim/api/format.ts';
+import { UsageError } from '../../sim/base/usage_error.ts';
+
+/** An exit code. Only commands that wait for threads or the network return a promise. */
+export type ExitCode = number | Promise<number>;
+
+/** The flags of a command that calls `json()`. */
+export interface JsonFlags {
+  readonly json?: true;
+}
+
+/** A commander command whose handler returns an exit code. */
+export class CliCommand extends Command {
+  private readonly outcome: { code: ExitCode };
+
+  /** A program shares `outcome` with all its subcommands. */
+  constructor(name?: string, outcome: { code: ExitCode } = { code: 0 }) {
+    super(name);
+    this.outcome = outcome;
+  }
+
+  override createCommand(name?: string): CliCommand {
+    return new CliCommand(name, this.outcome);
+  }
+
+  /** Also rejects an empty value, such as an unset shell variable, and names the flag in a parser's error. */
+  override addOption(option: Option): this {
+    if (!option.required) return super.addOption(option);
+    const parse = option.parseArg?.bind(option);
+    option.argParser((text, previous: unknown) => {
+      if (text === '') throw new UsageError(`${option.long} needs a value.`);
+      try {
+        return parse === undefined ? text : parse(text, previous);
+      } catch (error) {
+        throw error instanceof UsageError ? new UsageError(`${option.long}: ${error.message}`) : error;
+      }
+    });
+    return super.addOption(option);
+  }
+
+  /** Adds a set of flags that several commands share. */
+  addOptions(options: readonly Option[]): this {
+    for (const option of options) this.addOption(option);
+    return this;
+  }
+
+  /** Adds `--json`. */
+  json(description = 'print the result as JSON'): this {
+    return this.option('--json', description);
+  }
+
+  /** Sets the description. Its paragraphs are reflowed to the terminal's width. */
+  explain(text: string): this {
+    return this.description(text.replaceAll(/\n\s*/g, (space) => (space.includes('\n\n') ? '\n\n' : ' ')));
+  }
+
+  /** Documents the exit codes at the end of the help. */
+  exitCodes(text: string): this {
+    return this.addHelpText('after', `\nExit codes:\n${wrapped(text.replaceAll(/\s+/g, ' '), '  ', 80)}`);
+  }
+
+  /** Lets subcommands take this command's flags, and appends their help to its own. */
+  withSubcommands(): this {
+    return this.enablePositionalOptions(false).addHelpText('after', () =>
+      this.commands.map((each) => `\n${each.helpInformation().trimEnd()}`).join('\n'),
+    );
+  }
+
+  /** The handler receives the arguments and then the flags. It throws UsageError for invalid input. */
+  runs(handler: (...args: never[]) => ExitCode): this {
+    return this.action(() => {
+      this.outcome.code = handler(...([...this.processedArgs, this.optsWithGlobals()] as never[]));
+    });
+  }
+
+  /** The same for a handler that parses the command line itself. */
+  runsUnparsed(handler: (args: readonly string[]) => ExitCode): this {
+    return this.allowUnknownOption()
+      .allowExcessArguments()
+      .runs(() => handler(this.parent?.args.slice(1) ?? []));
+  }
+
+  /** Parses the command line and calls the handler. */
+  execute(args: readonly string[]): ExitCode {
+    return this.parse(args, { from: 'user' }).outcome.code;
+  }
+}
+
+export function print(text: string): void {
+  printOut(`${text}\n`);
+}
+
+export function printJson(value: unknown): void {
+  print(JSON.stringify(value, null, 2));
+}

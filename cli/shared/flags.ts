@@ -1,0 +1,143 @@
+/** The flags that several commands share, and parsers for their values. A parser throws UsageError. */
+import { join } from 'node:path';
+import { Option } from 'commander';
+import { type BugId, bugIds, isBugId } from '../../core/bugs.ts';
+import { clientsMax, durationMsMax, membersMax, nsPerMs, nsPerSecond } from '../../core/limits.ts';
+import { writeRunFiles, type WrittenFiles } from '../../sim/api/run_files.ts';
+import { durationMsMin } from '../../sim/api/run_request.ts';
+import { hintFor } from '../../sim/base/near_name.ts';
+import { UsageError } from '../../sim/base/usage_error.ts';
+import type { RunFile } from '../../sim/trace/codec.ts';
+import type { JsonFlags } from './command.ts';
+import { durationText } from '../../sim/api/command_lines.ts';
+
+/** Returns a parser for whole numbers in an inclusive range. */
+export function integer(low: number, high = Number.MAX_SAFE_INTEGER): (text: string) => number {
+  return (text) => {
+    if (/^\d+$/.test(text) && Number(text) >= low && Number(text) <= high) return Number(text);
+    throw new UsageError(`expected a whole number from ${low} to ${high}, got "${text}".`);
+  };
+}
+
+/** Collects the values of a repeatable flag. */
+export function repeated(text: string, previous: readonly string[] = []): readonly string[] {
+  return [...previous, text];
+}
+
+const unitNs: Readonly<Record<string, number>> = {
+  ns: 1,
+  us: 1000,
+  ms: nsPerMs,
+  s: nsPerSecond,
+  m: 60 * nsPerSecond,
+  h: 3600 * nsPerSecond,
+};
+
+/** Parses `1500ms`, `30s`, `10m` or `1h`. */
+export function parseDurationMs(text: string): number {
+  const [, count, unit = ''] = /^(\d+)(ms|s|m|h)$/.exec(text) ?? [];
+  const ms = (Number(count) * (unitNs[unit] ?? NaN)) / nsPerMs;
+  if (ms >= durationMsMin && ms <= durationMsMax) return ms;
+  throw new UsageError(`expected a time from 1s to 24h such as 1500ms, 30s or 10m, got "${text}".`);
+}
+
+/** Parses a virtual time: `12.5s`, `800ms`, `1500000000ns` or `end`. */
+export function parseTimeNs(given: string): number | 'end' {
+  if (given === 'end') return given;
+  const match = /^(\d+)(?:\.(\d+))?(ns|us|ms|s|m|h)$/.exec(given);
+  if (match !== null) {
+    const [, whole = '', fraction = '', unit = ''] = match;
+    // By digits: 0.1 s is exactly 100,000,000 ns.
+    const scale = BigInt(unitNs[unit] as number);
+    const ns = (BigInt(whole + fraction) * scale) / 10n ** BigInt(fraction.length);
+    if (ns <= BigInt(Number.MAX_SAFE_INTEGER)) return Number(ns);
+  }
+  throw new UsageError(`expected a virtual time such as 12.5s or 800ms, or end, got "${given}".`);
+}
+
+/** Returns the name if it is one of etcd's injected bugs. */
+export function etcdBugNamed(name: string): BugId {
+  if (isBugId(name)) return name;
+  throw new UsageError(
+    `--bug: there is no planted bug "${name}". ${hintFor(name, bugIds, '`detcd bugs` shows all of them.')}`,
+  );
+}
+
+/** The values of `runOptions`. */
+export interface RunFlags extends JsonFlags {
+  readonly seed?: number;
+  readonly members?: number;
+  readonly clients?: number;
+  /** In milliseconds. */
+  readonly duration?: number;
+  readonly bug?: readonly string[];
+}
+
+/** The flags that select a run of a scenario. */
+export const runFlagNames = ['seed', 'members', 'clients', 'duration', 'bug'] as const;
+
+/** Defines those flags, except for one that the command sets by other means. */
+export function runOptions(except?: keyof RunFlags): Option[] {
+  return [
+    new Option('--seed <N>', 'the same seed gives the same run, byte for byte (default: 1)').argParser(
+      integer(0),
+    ),
+    new Option(
+      '--members <N>',
+      `size of the primary service, 1 to ${membersMax} (default: the scenario's)`,
+    ).argParser(integer(1, membersMax)),
+    new Option('--clients <N>', `1 to ${clientsMax} (default: the scenario's)`).argParser(
+      integer(1, clientsMax),
+    ),
+    new Option(
+      '--duration <T>',
+      "virtual time under load, such as 30s or 10m (default: the scenario's)",
+    ).argParser(parseDurationMs),
+    new Option('--bug <IDS>', 'inject these comma-separated bugs; the checkers should find them').argParser(
+      (text) => text.split(','),
+    ),
+  ].filter((option) => option.name() !== except);
+}
+
+/** Turns those flags back into arguments, for another process. */
+export function runArguments(flags: RunFlags): string[] {
+  const values = { ...flags, duration: flags.duration && durationText(flags.duration) };
+  return runFlagNames.flatMap((name) => (name in flags ? [`--${name}`, String(values[name])] : []));
+}
+
+/** The values of `traceOptions`. */
+export interface TraceFlags extends JsonFlags {
+  readonly import?: readonly string[];
+  readonly scenario?: string;
+}
+
+/** The flags that name what a trace needs in order to be replayed. */
+export function traceOptions(): Option[] {
+  return [
+    new Option('--import <DIR...>', 'the unchanged directories that the trace was recorded on').argParser(
+      repeated,
+    ),
+    new Option(
+      '--scenario <FILE>',
+      "the unchanged file of the trace's scenario, if it is not in the catalogue",
+    ),
+  ];
+}
+
+/** The value of `outputOptions`. */
+export interface OutputFlags {
+  readonly out?: string | false;
+}
+
+/** `--out` and `--no-out`. `folder` describes the default under runs/. */
+export function outputOptions(folder: string): Option[] {
+  return [
+    new Option('--out <DIR>', `folder for trace.detcd and timeline.html (default: runs/${folder})`),
+    new Option('--no-out', 'write no files'),
+  ];
+}
+
+/** Writes a run to `--out`, or else to runs/ under the joined `name`. Returns null for `--no-out`. */
+export function saveRun(file: RunFile, { out }: OutputFlags, name: readonly string[]): WrittenFiles | null {
+  return out === false ? null : writeRunFiles(out ?? join('runs', name.join('-')), file);
+}

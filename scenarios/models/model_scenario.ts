@@ -1,0 +1,112 @@
+/** What the scenarios of the protocol models share. */
+import type { Nemesis } from '../../sim/faults/nemesis.ts';
+import type { Finding } from '../../sim/run/findings.ts';
+import type { CompleteScenario } from '../../sim/run/scenario.ts';
+import {
+  callback,
+  type CallbackOptions,
+  type CallbackService,
+  type Machine,
+  type NodeState,
+  type Program,
+} from '../../sim/runtimes/callback/callback.ts';
+import type { Script } from '../../sim/world/script.ts';
+
+/** A scenario whose machines all run one protocol model. */
+export type ModelScenario = CompleteScenario<{ readonly nodes: CallbackService }>;
+
+/** A model's scenario before its defaults are filled in. */
+export interface ModelDefinition extends Partial<ModelScenario> {
+  readonly name: string;
+  readonly machines: ModelScenario['machines'];
+  /** Checks, in addition to `check`, that the nodes agree in the end. */
+  readonly agreement?: (nodes: readonly NodeState[]) => Finding;
+}
+
+/** The machines of a model. They are named like etcd's, so that lessons can show both side by side. */
+export function nodes(
+  program: (machine: Machine) => Program,
+  options: CallbackOptions = {},
+): ModelScenario['machines'] {
+  return { nodes: callback(program, { namePrefix: 'n', ...options }) };
+}
+
+/** Fills in the defaults: 3 clients, 20 s and `serialFaults`. */
+export function modelScenario({ agreement, check, ...given }: ModelDefinition): ModelScenario {
+  return {
+    description: 'Machines crash, pause and lose each other, disks and links are slow, clocks drift.',
+    clients: 3,
+    durationMs: 20_000,
+    nemesis: serialFaults,
+    sometimes: [],
+    ...given,
+    check: (state) => [check?.(state), agreement?.(state.services.nodes)].flat(),
+  };
+}
+
+/** One fault at a time, from those that the models handle. Unlike the default nemesis, it never fills a disk. */
+export function* serialFaults(nemesis: Nemesis): Script {
+  const kinds = nemesis.random.shuffle(episodes).slice(0, nemesis.random.between(1, episodes.length));
+  for (;;) {
+    yield* nemesis.sleepBetween(200, 2000);
+    yield* nemesis.random.pick(kinds)(nemesis);
+  }
+}
+
+/** Half of the time the leader. */
+function victim(nemesis: Nemesis): number {
+  const leader = nemesis.leader();
+  return leader !== 0 && nemesis.random.chance(1, 2) ? leader : nemesis.random.pick(nemesis.members);
+}
+
+/** Each client is on one side, and reaches no node on the other. */
+function cutInTwo(nemesis: Nemesis, one: readonly number[], two: readonly number[]): void {
+  const sides = [[...one], [...two]];
+  for (let client = 1; client <= nemesis.clientCount; client++)
+    nemesis.random.pick(sides).push(nemesis.endpointOfClient(client));
+  nemesis.partition(...sides);
+}
+
+const episodes: readonly ((nemesis: Nemesis) => Script)[] = [
+  function* crash(nemesis) {
+    yield* nemesis.bounce(victim(nemesis), nemesis.random.between(10, 3000));
+  },
+  function* powerFailure(nemesis) {
+    for (const member of nemesis.members) nemesis.crash(member);
+    yield* nemesis.sleepBetween(10, 500);
+    for (const member of nemesis.members) nemesis.restart(member);
+  },
+  function* isolation(nemesis) {
+    const alone = victim(nemesis);
+    cutInTwo(nemesis, [alone], nemesis.others(alone));
+    yield* nemesis.sleepBetween(100, 4000);
+    nemesis.heal();
+  },
+  function* split(nemesis) {
+    const [one = [], two = []] = nemesis.split();
+    cutInTwo(nemesis, one, two);
+    yield* nemesis.sleepBetween(100, 4000);
+    nemesis.heal();
+  },
+  function* pause(nemesis) {
+    const member = victim(nemesis);
+    nemesis.pause(member);
+    yield* nemesis.sleepBetween(100, 4000);
+    nemesis.resume(member);
+  },
+  function* lossyLinks(nemesis) {
+    nemesis.links({ lossPer10k: 1000, duplicatePer10k: 1000, reorderPer10k: 5000 });
+    yield* nemesis.sleepBetween(500, 4000);
+    nemesis.links({ reorderPer10k: 500 });
+  },
+  function* slowDisk(nemesis) {
+    const member = victim(nemesis);
+    nemesis.slowDisk(member, { syncMinMs: 50, syncMeanMs: 200 });
+    yield* nemesis.sleepBetween(500, 4000);
+    nemesis.slowDisk(member, { syncMinMs: 0.3, syncMeanMs: 1.7 });
+  },
+  function* drift(nemesis) {
+    nemesis.driftClocks(50_000);
+    yield* nemesis.sleep(0);
+  },
+];

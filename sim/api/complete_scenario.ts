@@ -1,0 +1,95 @@
+/** Prepares a user's scenario for the runner: validates it, fills in defaults, and guards against silent misuse. */
+import { basename } from 'node:path';
+import { inspect } from 'node:util';
+import { findScenario } from '../../scenarios/catalogue.ts';
+import { describeValue, findProblem, UsageError } from '../base/input.ts';
+import { layoutOf } from '../run/layout.ts';
+import { discardPromise } from '../run/process.ts';
+import type { CompleteScenario, HistoryModel, Scenario } from '../run/scenario.ts';
+import { type CallRules, type Script, strictly } from '../world/script.ts';
+import { scenarioSchema, withDefaults } from './pure/scenario.ts';
+import { findField, withUserLine } from './user_code.ts';
+
+/**
+ * Returns the scenario that the user wrote in `file`, ready to run. Throws UsageError that names the invalid
+ * field. During a run, errors in its scripts, model and goals are reported with the user's line.
+ */
+export function completeScenario(given: unknown, file: string): CompleteScenario {
+  const problem = findProblem(scenarioSchema, given);
+  if (problem !== null)
+    throw new UsageError(`${findField(file, problem.path)}: ${problem.message}`, problem.path);
+  const valid = given as Scenario;
+  if (Object.keys(valid).length === 0)
+    throw new UsageError(`${file}: the scenario is empty: give it \`machines\` or a \`workload\`.`);
+  const builtIn = findScenario(valid.name ?? '');
+  if (builtIn === valid) return builtIn;
+
+  const words = basename(file)
+    .replace(/\..*/, '')
+    .toLowerCase()
+    .match(/[a-z0-9]+/g);
+  const scenario = withDefaults(valid, words?.join('-') ?? 'scenario');
+  const { workload, nemesis, model, sometimes } = scenario;
+  const { clientRules } = layoutOf(scenario).primary.service;
+  return {
+    ...scenario,
+    ...(workload && { workload: guardScript(file, workload, clientRules) }),
+    ...(typeof nemesis === 'function' && nemesis.length > 0 && { nemesis: guardScript(file, nemesis) }),
+    ...(model && { model: guardModel(file, model) }),
+    sometimes: sometimes.map((goal) => guardMethods(file, goal, ['when'])),
+  };
+}
+
+function guardScript<Subject>(
+  file: string,
+  start: (subject: Subject) => Script,
+  rules?: CallRules,
+): (subject: Subject) => Script {
+  return function* (subject) {
+    try {
+      yield* strictly(subject as Subject & object, start, rules);
+    } catch (error) {
+      throw withUserLine(file, error);
+    }
+  };
+}
+
+/** Returns a copy in which these methods, where present, throw with the user's line. */
+function guardMethods<Holder extends object>(file: string, holder: Holder, names: readonly string[]): Holder {
+  const copy = { ...holder };
+  for (const name of names) {
+    const method: unknown = Reflect.get(holder, name);
+    if (typeof method !== 'function') continue;
+    Reflect.set(copy, name, (...args: unknown[]): unknown => {
+      try {
+        return method.apply(holder, args);
+      } catch (error) {
+        throw withUserLine(file, error);
+      }
+    });
+  }
+  return copy;
+}
+
+/** The search takes any value for a state, so a `step` that returns no state would accept every history. */
+function guardModel(file: string, given: HistoryModel): HistoryModel {
+  const model = guardMethods(file, given, ['step', ...Object.keys(given)]);
+  return {
+    ...model,
+    step(...args) {
+      const state: unknown = model.step(...args);
+      // These two values are states only if the model starts with their like, or if an operation stored them.
+      const isMissing = state === undefined && model.initial !== undefined;
+      const isVerdict =
+        state === false &&
+        typeof model.initial !== 'boolean' &&
+        !/\bfalse\b/.test(inspect(args, { depth: null }));
+      if (!isMissing && !isVerdict && !discardPromise(state)) return state;
+      const path = ['model', 'step'];
+      throw new UsageError(
+        `${findField(file, path)}: expected \`model.step\` to return the next state, or \`impossible\`, found ${describeValue(state)}.`,
+        path,
+      );
+    },
+  };
+}

@@ -1,0 +1,100 @@
+/** The part of `detcd` that needs no Node: what defines scenarios, services and runtimes. Browsers get only this. */
+import type { Machines, Scenario } from '../../run/scenario.ts';
+import type { EtcdService } from '../../services/etcd/service.ts';
+
+export type { BugId } from '../../../core/bugs.ts';
+export { type FieldPath, UsageError } from '../../base/usage_error.ts';
+export { anyOf, impossible, type Model } from '../../checkers/linearizability/model.ts';
+export { defaultNemesis, type FaultFamily, type NemesisOptions } from '../../faults/default_nemesis.ts';
+export { type CustomFault, defineFault, type FaultDefinition } from '../../faults/define.ts';
+export type { AnyFault, DiskPolicy } from '../../faults/fault.ts';
+export { field, type Fields, type MachineList, type MachineRef, type ValuesOf } from '../../faults/fields.ts';
+export type { Intervention } from '../../faults/intervention.ts';
+export { type GroupView, type Nemesis, usualDisk } from '../../faults/nemesis.ts';
+export {
+  type Answer,
+  type AskOptions,
+  type Client,
+  type ClientPool,
+  type FetchOptions,
+  refused,
+} from '../../run/clients.ts';
+export type { HttpRequest, HttpResponse } from '../../run/http_client.ts';
+export { ProgramError } from '../../run/datagrams.ts';
+export type { FaultHooks } from '../../run/fault_injector.ts';
+export { type Finding, unique } from '../../run/findings.ts';
+export type { ClientNote, LogRecord } from '../../run/logs.ts';
+export type { NodeStatus, Process, ProcessMachine, RestartPolicy, Runtime } from '../../run/process.ts';
+export { VirtualMachine } from '../../run/machine.ts';
+export { ProcessHost, withoutWatchdog } from '../../run/process.ts';
+export type {
+  ClientOf,
+  CompleteScenario,
+  Goal,
+  HistoryModel,
+  Liveness,
+  Machines,
+  NemesisOf,
+  Observed,
+  RunState,
+  Scenario,
+} from '../../run/scenario.ts';
+export type {
+  AnyService,
+  CheckReport,
+  Invariant,
+  Service,
+  ServiceContext,
+  ServiceInstance,
+} from '../../run/service.ts';
+export type { MachineGroup, World } from '../../run/world.ts';
+export {
+  callback,
+  type CallbackOptions,
+  type CallbackService,
+  type Machine,
+  type NodeState,
+  type Program,
+} from '../../runtimes/callback/callback.ts';
+export type { Files } from '../../runtimes/callback/files.ts';
+export type { WorkloadClient } from '../../services/etcd/scenario.ts';
+export {
+  etcd,
+  type EtcdNemesis,
+  type EtcdOptions,
+  type EtcdService,
+  type EtcdState,
+} from '../../services/etcd/service.ts';
+export { type MessageField, msg, type StructuredMessage, verbatim } from '../../base/message.ts';
+export type { RunSummary } from '../../trace/run_info.ts';
+export type {
+  CheckResult,
+  Property,
+  PropertyReport,
+  SourceLocation,
+  Violation,
+} from '../../trace/violation.ts';
+export type { CrashMode, DiskFaultSettings } from '../../world/disk/faults.ts';
+export { FileError, type FileSystem } from '../../world/disk/filesystem.ts';
+export type { LinkParameters } from '../../world/network.ts';
+export type { RandomStream } from '../../world/random.ts';
+export { type CallRules, type Script, script, sleep, until } from '../../world/script.ts';
+export type { TcpAddress, TcpHandler, TcpListener, TcpSocket, TcpSockets } from '../../world/tcp.ts';
+
+/** The machines of a scenario that names none. */
+export type DefaultMachines = { readonly etcd: EtcdService };
+
+/**
+ * Returns its argument. It infers the types of the client, the nemesis and `services` from `machines`.
+ *
+ * @example
+ * export default scenario({
+ *   machines: { etcd: etcd({ members: 5 }) },
+ *   eventually: { 'has-leader': ({ services }) => services.etcd.leader !== 0 },
+ * });
+ */
+export function scenario<Of extends Machines = DefaultMachines, Primary extends string = string>(
+  given: Scenario<Of, Primary>,
+): NoInfer<Scenario<Of, Primary>> {
+  return given;
+}

@@ -1,0 +1,121 @@
+/** The schema and the defaults of a user's scenario. */
+import * as z from 'zod';
+import { clientsMax, durationMsMax, machinesMax } from '../../../core/limits.ts';
+import { plainFunction, syncFunction, wholeNumber } from '../../base/input.ts';
+import { nemesisOptionsSchema } from '../../faults/default_nemesis.ts';
+import type { CompleteScenario, HistoryModel, Machines, Scenario } from '../../run/scenario.ts';
+import type { Service } from '../../run/service.ts';
+import { etcd } from '../../services/etcd/service.ts';
+import type { LinkParameters } from '../../world/network.ts';
+
+/** Makes the compiler reject a schema that lacks a field of the type. */
+export type ShapeOf<Type> = Record<keyof Type, z.ZodType>;
+
+const milliseconds = wholeNumber(0, durationMsMax);
+const per10k = wholeNumber(0, 10_000).exactOptional();
+const script = z.custom(
+  (value) => syncFunction.safeParse(value).success,
+  'a function* that waits with yield*',
+);
+
+const serviceShape = {
+  kind: z.string().min(1),
+  members: wholeNumber(1, machinesMax),
+  membersMin: wholeNumber(1, machinesMax).optional(),
+  spares: wholeNumber(0, machinesMax).optional(),
+  namePrefix: z.string().min(1).optional(),
+  numberedFirst: z.boolean().optional(),
+  hasRoles: z.boolean().optional(),
+  faultsDuringBoot: z.boolean().optional(),
+  recoveryMs: milliseconds.optional(),
+  faults: z.array(z.object({ kind: z.string(), apply: plainFunction })).optional(),
+  bugs: z.array(z.string()).optional(),
+  clientRules: z
+    .strictObject({ nested: z.array(z.string()), checkArguments: plainFunction })
+    .partial()
+    .optional(),
+  options: z.unknown().optional(),
+  create: plainFunction,
+} satisfies ShapeOf<Service>;
+
+const service = z
+  .custom(
+    (value) => 'kind' in Object(value) || 'create' in Object(value),
+    "a service, such as etcd() or node('./main.ts')",
+  )
+  .pipe(z.strictObject(serviceShape));
+
+const model = z.strictObject({
+  initial: z.unknown(),
+  step: plainFunction,
+  describe: plainFunction.optional(),
+  describeState: plainFunction.optional(),
+  part: plainFunction.optional(),
+  writes: plainFunction.optional(),
+  key: plainFunction.optional(),
+  equal: plainFunction.optional(),
+  fast: plainFunction.optional(),
+} satisfies ShapeOf<HistoryModel>);
+
+const links = z.strictObject({
+  delayMinNs: wholeNumber(0).exactOptional(),
+  delayMeanNs: wholeNumber(0).exactOptional(),
+  lossPer10k: per10k,
+  duplicatePer10k: per10k,
+  reorderPer10k: per10k,
+} satisfies ShapeOf<LinkParameters>);
+
+/** Every field is optional. It also accepts a complete scenario, so that users can vary one of the catalogue. */
+export const scenarioSchema: z.ZodObject = z
+  .strictObject({
+    name: z.string().regex(/^[a-z0-9]+(?:-[a-z0-9]+)*$/, "lower-case words joined by '-'"),
+    description: z.string().min(1),
+    machines: z
+      .record(z.string().regex(/^\w[\w.-]*$/, 'a host name'), service)
+      .refine((machines) => Object.keys(machines).length > 0, 'an object with at least one service'),
+    primary: z.string(),
+    durationMs: wholeNumber(1, durationMsMax),
+    recoveryMs: milliseconds,
+    links,
+    workload: script,
+    clients: wholeNumber(0, clientsMax),
+    windDownMs: milliseconds,
+    model,
+    consistency: z.enum(['linearizable', 'sequential']),
+    nemesis: z.union([script, nemesisOptionsSchema]),
+    always: z.record(z.string(), plainFunction),
+    eventually: z.record(
+      z.string(),
+      z.union([plainFunction, z.strictObject({ withinMs: milliseconds.optional(), holds: plainFunction })]),
+    ),
+    sometimes: z.array(z.strictObject({ goal: z.string(), when: plainFunction.optional() })),
+    check: plainFunction,
+    seedPrefix: z.string(),
+    expectsRequests: z.boolean(),
+  } satisfies ShapeOf<CompleteScenario>)
+  .partial();
+
+/** Fills in the defaults of a valid scenario. */
+export function withDefaults(given: Scenario, defaultName: string): CompleteScenario {
+  const {
+    name,
+    workload,
+    durationMs = 20_000,
+    sometimes = [],
+    clients = workload === undefined ? 0 : 3,
+  } = given;
+  const machines: Machines = given.machines ?? { etcd: etcd() };
+  return {
+    // A default name does not seed the run, so that renaming the file changes nothing.
+    ...(name === undefined && { seedPrefix: '' }),
+    // Calling a helper without `yield*` leaves no other sign. A workload without a parameter means to be idle.
+    expectsRequests: workload !== undefined && workload.length > 0,
+    ...given,
+    name: name ?? defaultName,
+    description: given.description ?? `A simulation of ${Object.keys(machines).join(', ')}.`,
+    machines,
+    clients,
+    durationMs,
+    sometimes,
+  };
+}

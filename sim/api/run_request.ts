@@ -1,0 +1,89 @@
+/** Builds run requests from a scenario's name or file, from the library's options, or from a trace. */
+import * as z from 'zod';
+import { clientsMax, durationMsMax, membersMax } from '../../core/limits.ts';
+import { catalogue, findScenario } from '../../scenarios/catalogue.ts';
+import { UsageError, wholeNumber } from '../base/input.ts';
+import { hintFor } from '../base/near_name.ts';
+import type { RunRequest } from '../run/run.ts';
+import type { CompleteScenario } from '../run/scenario.ts';
+import type { RunInfo, ScenarioSource } from '../trace/run_info.ts';
+import { loadScenario, namesFile } from './scenario_file.ts';
+
+/** The shortest duration that an option or a flag may set. */
+export const durationMsMin = 1000;
+
+/** Settings that override the scenario's. */
+export interface RunOverrides {
+  /** The size of the primary service. */
+  readonly members?: number;
+  /** The number of workload clients. */
+  readonly clients?: number;
+  /** Virtual time until all faults are healed, at least 1,000. */
+  readonly durationMs?: number;
+  /** The bugs to inject (default: none). `detcd bugs` lists etcd's. */
+  readonly bugs?: readonly string[];
+}
+
+/** The schema of `RunOverrides`. */
+export const overridesSchema: z.ZodObject = z
+  .strictObject({
+    members: wholeNumber(1, membersMax),
+    clients: wholeNumber(1, clientsMax),
+    durationMs: wholeNumber(durationMsMin, durationMsMax),
+    bugs: z.array(z.string()),
+  })
+  .partial();
+
+/** A scenario of the catalogue by its name, or of a file by its path; then with what a trace says of the file. */
+export function scenarioChosen(name: string): {
+  readonly scenario: CompleteScenario;
+  readonly source?: ScenarioSource;
+} {
+  if (!namesFile(name)) return { scenario: scenarioNamed(name) };
+  const { scenario, source } = loadScenario(name);
+  return { scenario, source };
+}
+
+export function scenarioNamed(name: string): CompleteScenario {
+  const scenario = findScenario(name);
+  if (scenario !== undefined) return scenario;
+  const names = catalogue.map((known) => known.name);
+  const hint = hintFor(name, names, '`detcd list` shows all of them.');
+  throw new UsageError(`there is no scenario "${name}". ${hint}`);
+}
+
+/** The request that replays a trace, without its scenario and imported directories. */
+export function recordedRequest(info: RunInfo): Omit<RunRequest, 'scenario'> {
+  const { members, clients, durationMs, bugs, load, knobs = {} } = info.options;
+  return {
+    seed: info.seed,
+    members,
+    clients,
+    durationMs,
+    bugs,
+    knobs,
+    interventions: info.interventions,
+    ...(load === undefined ? {} : { load }),
+  };
+}
+
+/** The scenario of the trace at `path`. Throws UsageError unless `file` is the one that it was recorded with. */
+export function recordedScenario(
+  { scenario: name, options: { source } }: RunInfo,
+  path: string,
+  file: string | undefined,
+): Pick<RunRequest, 'scenario' | 'source'> {
+  if (source === undefined) {
+    if (file === undefined) return { scenario: scenarioNamed(name) };
+    throw new UsageError(`--scenario: ${path} was recorded with ${name}, a scenario of the catalogue.`);
+  }
+  const recorded = `${path} was recorded with a scenario of its own, ${name} in ${source.file} (crc32c ${source.crc32c})`;
+  if (file === undefined) throw new UsageError(`${recorded}: name that file with --scenario FILE.`);
+  const found = loadScenario(file);
+  if (found.source.crc32c !== source.crc32c || found.scenario.name !== name) {
+    throw new UsageError(
+      `--scenario: ${recorded}, but ${file} holds ${found.scenario.name} with crc32c ${found.source.crc32c}.`,
+    );
+  }
+  return { scenario: found.scenario, source };
+}

@@ -1,0 +1,312 @@
+/** Scenarios as tests: `simTest('nothing is lost', { seeds: 100 }, scenario)` in a file of vitest's, Jest's or node:test's. */
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join, relative } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import * as z from 'zod';
+import { findScenario } from '../../scenarios/catalogue.ts';
+import { checkInput, plainFunction, UsageError, wholeNumber } from '../base/input.ts';
+import { isWord } from '../faults/intervention.ts';
+import { fullySimulated } from '../run/process.ts';
+import { type RunRequest, runScenario } from '../run/run.ts';
+import type { CompleteScenario, Machines, Scenario } from '../run/scenario.ts';
+import { shrink, ShrinkError } from '../search/shrink.ts';
+import { leftInWords } from '../search/shrunk_words.ts';
+import type { RunFile } from '../trace/codec.ts';
+import type { Verdict } from '../trace/run_info.ts';
+import type { Violation } from '../trace/violation.ts';
+import { reproducingLine } from './command_lines.ts';
+import { completeScenario } from './complete_scenario.ts';
+import { plural } from './format.ts';
+import type { DefaultMachines } from './pure/index.ts';
+import { scenarioSchema } from './pure/scenario.ts';
+import { differenceLines, writeRunFiles } from './run_files.ts';
+import { overridesSchema, type RunOverrides } from './run_request.ts';
+import { callerOf } from './user_code.ts';
+
+/** Options of `simTest`. */
+export interface SimTestOptions extends RunOverrides {
+  /** New seeds to run, after those of the corpus. */
+  readonly seeds: number;
+  /** The first new seed (default 1). */
+  readonly from?: number;
+  /** Whether each goal must be reached by some seed (default: from 10 new seeds on). */
+  readonly goals?: boolean;
+  /** The scenario's own file, if it has one: then the line that runs it without a test runner is printed, too. */
+  readonly file?: string;
+  /** Real time for all seeds, in ms (default 10 s for each). */
+  readonly timeoutMs?: number;
+  /** Wall time for shrinking a failing seed (default 10,000). */
+  readonly shrinkMs?: number;
+  /**
+   * Inverts the test, for a known bug. It passes as soon as a seed has a violation with this property id, or one
+   * that this predicate accepts. It fails if no seed has, or if an earlier seed fails in another way.
+   */
+  readonly finds?: string | ((violation: Violation) => boolean);
+}
+
+const wallMs = z.number().min(0).or(z.literal(Infinity)).optional();
+const optionsSchema = overridesSchema.extend({
+  seeds: wholeNumber(0),
+  from: wholeNumber(0).optional(),
+  goals: z.boolean().optional(),
+  file: z.string().optional(),
+  timeoutMs: wallMs,
+  shrinkMs: wallMs,
+  finds: z
+    .union([z.string(), plainFunction], "a property id such as 'scenario/check', or a predicate")
+    .optional(),
+});
+const optionsWithScenarioSchema = optionsSchema.extend(scenarioSchema.shape);
+const corpusSchema = z.record(z.string(), z.array(z.string().regex(/^\d+$/, 'a string of digits')));
+
+/** Seeds that have failed before, by the name of the test: JSON beside the test, to be committed. */
+export type Corpus = Readonly<Record<string, readonly string[]>>;
+
+/** A seed failed, or a goal was never reached. The message has the command that reproduces it. */
+export class SimTestError extends Error {
+  override readonly name = 'SimTestError';
+}
+
+const msPerSeed = 10_000;
+
+/** Of fewer seeds nobody expects every goal. The seeds are the same every time, so chance decides only once. */
+const goalSeedsMin = 10;
+
+/**
+ * Declares a test that runs a scenario: first the seeds in `testdata/TESTFILE.seeds.json` next to the test, then
+ * new ones. The first seed that fails is added to that file and shrunk, and its timeline is written to `runs/`.
+ * DETCD_SEED=N runs only that seed. Throws UsageError if an option or the scenario is invalid.
+ *
+ * @example
+ * simTest('an invoice is charged once', {
+ *   machines: { etcd: etcd(), worker: node('./worker.ts', { count: 3 }) },
+ *   seeds: 200,
+ *   check: ({ logs }) => unique(logs('charged'), 'invoice'),
+ * });
+ */
+export interface SimTest {
+  <Of extends Machines = DefaultMachines, Primary extends string = string>(
+    name: string,
+    test: SimTestOptions & Scenario<Of, Primary>,
+  ): void;
+  <Of extends Machines = DefaultMachines, Primary extends string = string>(
+    name: string,
+    options: SimTestOptions,
+    scenario: Scenario<Of, Primary>,
+  ): void;
+}
+
+/** By test runner: the command that runs one test of a file. Both are quoted for a shell. */
+const commandOf = {
+  vitest: (path: string, pattern: string) => `npx vitest run ${path} -t ${pattern}`,
+  jest: (path: string, pattern: string) =>
+    `NODE_OPTIONS=--experimental-vm-modules npx jest ${path} -t ${pattern}`,
+  node: (path: string, pattern: string) => `node --test --test-name-pattern ${pattern} ${path}`,
+};
+
+export type RunnerName = keyof typeof commandOf;
+
+/** Declares a test. The runner tells the body which file it is in, if it knows. */
+export type Declare = (name: string, timeoutMs: number, body: (testPath?: string) => Promise<void>) => void;
+
+/** The longest that a timer can wait. */
+const neverMs = 2 ** 31 - 1;
+
+export function simTestOf(runner: RunnerName, declare: Declare): SimTest {
+  return function simTest(name: string, options: SimTestOptions, given?: object): void {
+    const subject = `simTest('${name}')`;
+    checkInput(given === undefined ? optionsWithScenarioSchema : optionsSchema, options, subject);
+    const scenario =
+      given === undefined
+        ? Object.fromEntries(Object.entries(options).filter(([key]) => key in scenarioSchema.shape))
+        : checkInput(scenarioSchema, given, subject);
+    const timeoutMs = options.timeoutMs ?? msPerSeed * (options.seeds + 10);
+    const { frame, file } = callerOf(simTest);
+    declare(name, isDebugging() ? neverMs : Math.min(timeoutMs, neverMs), (testPath = file) =>
+      runSimTest(name, options, scenario, testPath, runner).catch((error: unknown) => {
+        // The runner then shows the person's test, and not these lines.
+        if (error instanceof SimTestError || error instanceof UsageError)
+          error.stack = `${error.name}: ${runner === 'vitest' ? name : error.message}\n${frame}`;
+        throw error;
+      }),
+    );
+  };
+}
+
+/** What the test does, for the test file at `testPath`. Throws SimTestError. */
+export async function runSimTest(
+  name: string,
+  options: SimTestOptions,
+  given: object,
+  testPath: string,
+  runner: RunnerName = 'vitest',
+): Promise<void> {
+  const scenario = completeScenario(given, options.file ?? testPath);
+  const corpusFile = corpusPath(testPath);
+  const corpus = readCorpus(corpusFile);
+  const known = corpus[name] ?? [];
+  const missed = new Set(scenario.sometimes.map(({ goal }) => goal));
+  const seeds = seedsFor(options, known);
+  if (seeds.length === 0) {
+    throw new SimTestError(
+      `there is nothing to run: \`seeds\` is 0, and ${corpusFile} has none of this test`,
+    );
+  }
+  for (const seed of seeds) {
+    const request = requestFor(scenario, seed, options);
+    const { file, problem } = runSeed(request, seed === seeds[0]);
+    if (problem !== null || !file.info.verdict.passed) {
+      if (problem === null && isSought(file.info.verdict, options)) return;
+      if (!known.includes(seed)) writeCorpus(corpusFile, { ...corpus, [name]: [...known, seed] });
+      const path = relative(process.cwd(), testPath).replaceAll('\\', '/');
+      // Runners take a test's name for a regular expression.
+      const again = commandOf[runner](quoted(path), quoted(name.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')));
+      const [headline, ...details] = problem === null ? explainFailure(request, file, options) : problem;
+      const lines = [`${scenario.name} seed ${seed}: ${headline}`, ...details.map((line) => `  ${line}`), ''];
+      lines.push(`again: DETCD_SEED=${seed} ${again}`);
+      const named = options.file ?? (findScenario(scenario.name) === scenario ? scenario.name : null);
+      if (file !== null && named !== null)
+        lines.push(`or:    ${reproducingLine(file.info, { scenario: named })}`);
+      throw new SimTestError(lines.join('\n'));
+    }
+    for (const { goal, reached } of file.info.sometimes) if (reached) missed.delete(goal);
+    // The runner's thread must answer in between.
+    await new Promise((resolve) => setImmediate(resolve)); // oxlint-disable-line no-await-in-loop
+  }
+  if (options.finds !== undefined)
+    throw new SimTestError(`no seed of ${seeds.length} found ${String(options.finds)}`);
+  const judged = process.env['DETCD_SEED'] === undefined && (options.goals ?? options.seeds >= goalSeedsMin);
+  if (judged && missed.size > 0) {
+    throw new SimTestError(`no seed of ${options.seeds} reached this goal: ${[...missed].join('; ')}`);
+  }
+}
+
+function seedsFor({ seeds, from = 1 }: SimTestOptions, known: readonly string[]): readonly string[] {
+  const only = process.env['DETCD_SEED'];
+  if (only !== undefined) return [only];
+  const fresh = Array.from({ length: seeds }, (_, at) => String(from + at));
+  return [...known, ...fresh.filter((seed) => !known.includes(seed))];
+}
+
+function requestFor(scenario: CompleteScenario, seed: string, options: SimTestOptions): RunRequest {
+  const overrides = Object.entries(options).filter(([key]) => key in overridesSchema.shape);
+  return { ...Object.fromEntries(overrides), scenario, seed };
+}
+
+/** `problem` explains, in lines, why the seed has no verdict to go by: it threw, or it is not deterministic. */
+type SeedOutcome =
+  | { readonly file: RunFile; readonly problem: null }
+  | { readonly file: RunFile | null; readonly problem: readonly string[] };
+
+/** Under a debugger each seed runs only once, so that a breakpoint is hit only once. */
+const isDebugging = (): boolean => process.env['DETCD_INSPECT'] !== undefined;
+
+/** Runs a seed. The first seed and a failing one run twice, to check that they are deterministic. */
+function runSeed(request: RunRequest, isFirst: boolean): SeedOutcome {
+  try {
+    const file = runScenario(request);
+    const second = !isDebugging() && (isFirst || !file.info.verdict.passed) ? runScenario(request) : file;
+    if (second.info.digest === file.info.digest) return { file, problem: null };
+    return {
+      file,
+      problem: [
+        `Nondeterminism detected: two runs of seed ${request.seed} diverge.`,
+        ...differenceLines(file, second),
+      ],
+    };
+  } catch (error) {
+    if (error instanceof UsageError) return { file: null, problem: [error.message] };
+    const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);
+    return { file: null, problem: ['the run threw', ...stack.split('\n')] };
+  }
+}
+
+function isSought({ violations }: Verdict, { finds }: SimTestOptions): boolean {
+  // If a program could not be simulated, the other violations say nothing about the known bug.
+  const unsimulated = violations.filter(({ id }) => id === fullySimulated.id);
+  const candidates = unsimulated.length > 0 ? unsimulated : violations;
+  return candidates.some((violation) =>
+    typeof finds === 'function' ? finds(violation) : violation.id === finds,
+  );
+}
+
+/** Shrinks a failing run and writes its timeline. Returns the report, headline first. */
+function explainFailure(request: RunRequest, file: RunFile, { shrinkMs = 10_000 }: SimTestOptions): string[] {
+  const {
+    violations: [violation],
+    checks,
+  } = file.info.verdict;
+  if (violation === undefined) {
+    const undecided = checks.filter(({ status }) => status !== 'passed' && status !== 'not promised');
+    return [
+      ...undecided.map(({ id, status, detail }) => `${id}: ${status} ${detail?.message ?? ''}`),
+      writeTimeline(file),
+    ];
+  }
+  const { id, message, location, details } = violation;
+  const shrunk = isDebugging() ? { file, lines: [] } : shrinkFailure(request, file, shrinkMs);
+  return [
+    `${id}${location === undefined ? '' : ` (${location.file}:${location.line})`}: ${message}`,
+    ...details.map((detail) => detail.message),
+    '',
+    ...shrunk.lines,
+    writeTimeline(shrunk.file),
+  ];
+}
+
+const stepsShownMax = 40;
+
+function shrinkFailure(
+  request: RunRequest,
+  original: RunFile,
+  shrinkMs: number,
+): { file: RunFile; lines: string[] } {
+  const untilMs = performance.now() + shrinkMs;
+  try {
+    const { file, before, after, violation } = shrink(request, { goOn: () => performance.now() < untilMs });
+    const [had = 0, needs = 0] = [before, after].map(
+      ({ interventions }) => interventions.filter((each) => !isWord(each)).length,
+    );
+    const steps = leftInWords(file, after);
+    const omitted = steps.splice(stepsShownMax).length;
+    if (omitted > 0) steps.push(`and ${plural(omitted, 'more step')}`);
+    if (steps.length > 0) steps.push(`then ${violation.message}`);
+    const summary = needs === 0 ? 'It takes no fault.' : `${needs} of its ${plural(had, 'fault')} will do:`;
+    return { file, lines: [summary, ...steps.map((step) => `  ${step}`)] };
+  } catch (error) {
+    // The violation matters more than what went wrong with a smaller run.
+    if (!(error instanceof ShrinkError || error instanceof UsageError)) throw error;
+    return { file: original, lines: [`It could not be shrunk: ${error.message}`] };
+  }
+}
+
+function writeTimeline(file: RunFile): string {
+  const { trace, timeline } = writeRunFiles(join('runs', `${file.info.scenario}-${file.info.seed}`), file);
+  return `timeline: ${pathToFileURL(timeline ?? trace).href}`;
+}
+
+function quoted(word: string): string {
+  return /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}
+
+/** `a/b.test.ts` keeps its seeds in `a/testdata/b.seeds.json`. */
+export function corpusPath(testPath: string): string {
+  const base = basename(testPath).replace(/(?:\.(?:test|spec))?\.[cm]?[jt]sx?$/, '');
+  return join(dirname(testPath), 'testdata', `${base}.seeds.json`);
+}
+
+function readCorpus(path: string): Corpus {
+  if (!existsSync(path)) return {};
+  let value: unknown;
+  try {
+    value = JSON.parse(readFileSync(path, 'utf8'));
+  } catch (error) {
+    throw new UsageError(`${path}: expected JSON: ${String(error)}`);
+  }
+  return checkInput(corpusSchema, value, path) as Corpus;
+}
+
+function writeCorpus(path: string, corpus: Corpus): void {
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, `${JSON.stringify(corpus, null, 2)}\n`);
+}

@@ -1,0 +1,422 @@
+/**
+ * The results of a campaign for people and programs: put together from the files of all shards, as a text, as JSON, and as a page. Uses
+ * nothing of Node.js, for the page in the browser shows the same numbers.
+ */
+import { failpointSites } from '../../core/server/config.ts';
+import {
+  type FailureGroup,
+  type GoalTally,
+  redReasons,
+  type ScenarioTally,
+  type SwarmResult,
+  type SwarmTally,
+  tally,
+} from '../search/swarm.ts';
+import { escapedHtml, grouped, leftText, plural, type Style, locatedMessage, wrapped } from './format.ts';
+import { exitCodes } from './errors.ts';
+import { UsageError } from '../base/usage_error.ts';
+import { reproducingLine } from './command_lines.ts';
+import type { ResultsFile, SessionSource } from '../search/swarm_results.ts';
+import type { StructuredMessage } from '../base/message.ts';
+
+/** Results of one campaign: of one file, or of its shards. */
+interface Collected {
+  readonly build: string;
+  readonly counted: SwarmTally;
+  readonly goalRuns: number;
+  /** Why it is red, a sentence each; none if it is green. */
+  readonly red: readonly StructuredMessage[];
+  /** What has no results yet, a few words each: then green is green so far. */
+  readonly missing: readonly string[];
+  /** Of all files together, as if they had run at the same time. */
+  readonly seedsPerMinute: number;
+  readonly elapsedMs: number;
+  readonly files: readonly string[];
+  readonly sources: Readonly<Record<string, SessionSource>>;
+}
+
+/**
+ * Puts files together. `judgeGoals`: whether a goal that was never reached is red. `allShards`: whether a campaign's other shards should be
+ * there. Throws UsageError if they are not of one build and one set of scenario files.
+ */
+export function collect(
+  files: readonly ResultsFile[],
+  { judgeGoals = true, allShards = false } = {},
+): Collected {
+  const builds = new Map<string, string>();
+  const sources: Record<string, SessionSource> = {};
+  let goalRuns = 0;
+  for (const { path, sessions } of files) {
+    for (const session of sessions) {
+      builds.set(session.build, path);
+      if (judgeGoals) goalRuns = Math.max(goalRuns, session.goalRuns);
+      for (const [name, source] of Object.entries(session.sources)) {
+        const known = sources[name];
+        if (known !== undefined && known.crc32c !== source.crc32c) {
+          throw new UsageError(
+            `${path}: ${name} is another file than in the results before it (crc32c ${source.crc32c}, not ${known.crc32c}).`,
+          );
+        }
+        sources[name] = source;
+      }
+    }
+  }
+  if (builds.size > 1) {
+    const each = [...builds].map(([build, path]) => `${build} (${path})`).join(', ');
+    throw new UsageError(`expected the results of one build, found those of ${each}.`);
+  }
+  const counted = tally(files.flatMap(({ results }) => results));
+  return {
+    build: [...builds.keys()][0] ?? '',
+    counted,
+    goalRuns,
+    red: redReasons(counted, goalRuns),
+    missing: missingParts(files, allShards),
+    seedsPerMinute: files.reduce((sum, file) => sum + perMinute(file), 0),
+    elapsedMs: Math.max(0, ...files.map(({ elapsedMs }) => elapsedMs)),
+    files: files.map(({ path }) => path),
+    sources,
+  };
+}
+
+/** 0 for green, 1 for red, 3 for green so far. */
+export function exitCodeOf({ red, missing }: Pick<Collected, 'red' | 'missing'>): number {
+  if (red.length > 0) return exitCodes.violation;
+  return missing.length > 0 ? exitCodes.undecided : exitCodes.passed;
+}
+
+function perMinute({ results, elapsedMs }: ResultsFile): number {
+  return elapsedMs === 0 ? 0 : (results.length * 60_000) / elapsedMs;
+}
+
+/** The command that makes a run again. */
+function againLine(
+  { scenario, seed, members, clients, durationMs, bugs }: SwarmResult,
+  sources: Collected['sources'],
+): string {
+  const options = { members, clients, durationMs, bugs };
+  const path = sources[scenario]?.path;
+  return reproducingLine({ scenario, seed, options }, path === undefined ? {} : { scenario: path });
+}
+
+/** What of a campaign has no results, a few words each: machines that have not sent theirs, and those that were stopped before their end. */
+function missingParts(files: readonly ResultsFile[], allShards: boolean): string[] {
+  return [...(allShards ? missingShards(files) : []), ...files.flatMap(unfinished)];
+}
+
+function missingShards(files: readonly ResultsFile[]): string[] {
+  const byCount = new Map<number, Set<number>>();
+  for (const { number, count } of files.flatMap(({ sessions }) => sessions.map(({ shard }) => shard)))
+    byCount.set(count, (byCount.get(count) ?? new Set()).add(number));
+  return [...byCount].flatMap(([count, found]) =>
+    Array.from({ length: count }, (_, at) => at + 1)
+      .filter((number) => !found.has(number))
+      .map((number) => `shard ${number}/${count}`),
+  );
+}
+
+function unfinished({ path, sessions, results }: ResultsFile): string[] {
+  const planned = sessions.at(-1)?.runs ?? 0;
+  const missing = planned - results.length;
+  return missing > 0 ? [`${grouped(missing)} of ${grouped(planned)} runs of ${path}`] : [];
+}
+
+/** A swarm's results for programs: `detcd report --json`, `detcd swarm --json`. */
+export function reportJson(collected: Collected) {
+  const { counted, red, missing, seedsPerMinute, elapsedMs, goalRuns, build, files, sources } = collected;
+  return {
+    build,
+    green: red.length === 0,
+    red,
+    missing,
+    files,
+    runs: counted.runs,
+    failedRuns: counted.failedRuns,
+    elapsedMs,
+    seedsPerMinute: Math.round(seedsPerMinute),
+    virtualNs: counted.virtualNs,
+    traceEvents: counted.traceEvents,
+    goalRuns,
+    canary: counted.canary,
+    scenarios: counted.scenarios,
+    failures: counted.groups.map(({ example, runs }) => ({
+      ...example,
+      runs: runs.map((run) => ({
+        scenario: run.scenario,
+        seed: run.seed,
+        digest: run.digest,
+        again: againLine(run, sources),
+      })),
+    })),
+    faults: counted.faults,
+    failpoints: counted.failpoints,
+    failpointsNeverArmed: failpointSites.filter((site) => counted.failpoints[site] === undefined),
+    disagreements: counted.disagreements,
+  };
+}
+
+const groupsShown = 20;
+const linesShown = 3;
+
+/** What a person reads after a swarm, and of its results later. */
+export function summary(collected: Collected, style: Style): string {
+  const { counted } = collected;
+  const out = [...verdictLines(collected, style), '', ...table(counted.scenarios, style)];
+  if (counted.groups.length > 0) out.push('', ...failureLines(collected, style));
+  out.push('', ...goalLines(collected, style), ...canaryLines(counted, style), ...numberLines(collected));
+  return out.join('\n');
+}
+
+function verdictLines({ red, missing, counted }: Collected, style: Style): string[] {
+  const held = `every guarantee held in ${plural(counted.runs, 'run')}`;
+  if (red.length === 0 && missing.length === 0) return [style(`GREEN  ${held}`, 'green')];
+  if (red.length === 0)
+    return [style(`GREEN SO FAR  ${held}`, 'yellow'), wrapped(`missing: ${missing.join(', ')}`, '  ')];
+  return [style('RED', 'red'), ...red.map((reason) => wrapped(reason.message, '  '))];
+}
+
+/** Columns as wide as they must be: the first to the left, the others to the right. */
+function table(scenarios: readonly ScenarioTally[], style: Style): string[] {
+  const rows = [
+    ['scenario', 'runs', 'failed', 'runs/min', 'virtual', 'times real', 'events/s', 'goals'],
+    ...scenarios.map(scenarioRow),
+  ];
+  const widths = (rows[0] as string[]).map((_, at) =>
+    Math.max(...rows.map((row) => (row[at] as string).length)),
+  );
+  return rows.map((row, number) => {
+    const cells = row.map((cell, at) => {
+      const width = widths[at] as number;
+      return at === 0 ? cell.padEnd(width) : cell.padStart(width);
+    });
+    const line = `  ${cells.join('  ')}`;
+    if (number === 0) return style(line, 'dim');
+    return (scenarios[number - 1]?.failedRuns ?? 0) > 0 ? style(line, 'red') : line;
+  });
+}
+
+/** Speeds are of one thread. */
+function scenarioRow(counted: ScenarioTally): string[] {
+  const { scenario, runs, failedRuns, virtualNs, traceEvents, goals } = counted;
+  const wallMs = Math.max(1, counted.wallMs);
+  return [
+    scenario,
+    grouped(runs),
+    grouped(failedRuns),
+    grouped(Math.round((runs * 60_000) / wallMs)),
+    leftText(virtualNs / 1e6),
+    grouped(Math.round(virtualNs / 1e6 / wallMs)),
+    grouped(Math.round((traceEvents * 1000) / wallMs)),
+    `${goals.filter(({ reached }) => reached > 0).length}/${goals.length}`,
+  ];
+}
+
+function failureLines(collected: Collected, style: Style): string[] {
+  const { groups } = collected.counted;
+  const out = [style(`failures, in ${plural(groups.length, 'group')}`, 'bold')];
+  for (const group of groups.slice(0, groupsShown)) out.push('', ...groupLines(group, collected, style));
+  if (groups.length > groupsShown) {
+    out.push('', `  and ${plural(groups.length - groupsShown, 'more group')}; --json has all of them`);
+  }
+  return out;
+}
+
+function groupLines({ example, runs }: FailureGroup, { sources }: Collected, style: Style): string[] {
+  const shown = runs.slice(0, linesShown).map((run) => `    ${againLine(run, sources)}`);
+  const more = runs.length - shown.length;
+  // A string that a check returns has no id or line of its own, so the group may hold several bugs.
+  const isPlainString = example.location === undefined && example.messageId === 'verbatim';
+  const messages = new Set(isPlainString ? runs.map(({ failures }) => failures[0]?.message) : []);
+  messages.delete(example.message);
+  return [
+    style(`  ${plural(runs.length, 'run')}: ${example.id}`, 'red'),
+    wrapped(locatedMessage(example), '    '),
+    ...example.details.slice(0, linesShown).map((line) => style(wrapped(line.message, '      '), 'dim')),
+    ...(example.details.length > linesShown ? [style('      ...', 'dim')] : []),
+    ...[...messages].slice(0, linesShown).map((message) => wrapped(`also: ${message}`, '    ')),
+    ...shown,
+    ...(more > 0 ? [`    and ${plural(more, 'more seed')}: ${seedList(runs.slice(linesShown))}`] : []),
+  ];
+}
+
+const seedsShown = 12;
+
+function seedList(runs: FailureGroup['runs']): string {
+  const names = runs.slice(0, seedsShown).map(({ scenario, seed }) => `${scenario} ${seed}`);
+  return names.join(', ') + (runs.length > seedsShown ? ', ...' : '');
+}
+
+function goalLines({ counted, goalRuns }: Collected, style: Style): string[] {
+  const goals = counted.scenarios.flatMap(({ scenario, goals: own }) =>
+    own.map((goal) => ({ scenario, ...goal })),
+  );
+  if (goals.length === 0) return [];
+  const never = goals.filter(({ reached }) => reached === 0);
+  const judged = never.filter(({ of }) => goalRuns > 0 && of >= goalRuns);
+  const open = never.filter((goal) => !judged.includes(goal));
+  const told = open.length > openGoalsShown ? [] : open;
+  const line = ({ scenario, goal, of }: (typeof never)[number]): string =>
+    `              not in ${plural(of, 'run')} of ${scenario}: ${goal}`;
+  const why = goalRuns === 0 ? 'not judged here' : `judged from ${goalRuns} runs of a scenario on`;
+  return [
+    `  goals       ${goals.length - never.length} of ${goals.length} reached at least once${open.length > 0 ? `; the others are ${why}` : ''}`,
+    ...judged.map((goal) => style(line(goal), 'red')),
+    ...told.map((goal) => style(line(goal), 'yellow')),
+  ];
+}
+
+/** Of more goals that chance may have missed, only the count is told. */
+const openGoalsShown = 5;
+
+const sitesShown = 8;
+
+function someOf(names: readonly string[]): string {
+  const more = names.length - sitesShown;
+  return names.slice(0, sitesShown).join(', ') + (more > 0 ? ` and ${more} more` : '');
+}
+
+function canaryLines({ canary: { bug, runs, found } }: SwarmTally, style: Style): string[] {
+  if (runs === 0) return ['  canary      none'];
+  const line = `  canary      ${bug} was found in ${found} of ${plural(runs, 'run')}`;
+  return [found === 0 ? style(line, 'red') : line];
+}
+
+function numberLines({ counted, seedsPerMinute, elapsedMs }: Collected): string[] {
+  const { faults, failpoints, virtualNs } = counted;
+  const speed = `${grouped(Math.round(seedsPerMinute))} seeds/min`;
+  const out = [
+    `  took        ${leftText(elapsedMs)}, ${speed}, ${leftText(virtualNs / 1e6)} of virtual time`,
+  ];
+  const kinds = Object.entries(faults).map(([kind, count]) => `${kind} ${grouped(count)}`);
+  out.push(wrapped(`faults      ${kinds.join(', ') || 'none'}`, '  ').replaceAll('\n  ', '\n              '));
+  const sites = Object.entries(failpoints);
+  if (sites.length > 0) {
+    const fired = sites.filter(([, count]) => count > 0).length;
+    const silent = sites.filter(([, count]) => count === 0).map(([site]) => site);
+    const known = `${fired} of ${failpointSites.length} ended a member`;
+    const never = failpointSites.filter((site) => failpoints[site] === undefined);
+    const vain = silent.length > 0 ? `; armed in vain: ${someOf(silent)}` : '';
+    const unarmed = never.length > 0 ? `; never armed: ${someOf(never)}` : '';
+    const line = `failpoints  ${known}${vain}${unarmed}`;
+    out.push(wrapped(line, '  ').replaceAll('\n  ', '\n              '));
+  }
+  return out;
+}
+
+const pageLinesShown = 10;
+
+const style = `
+:root { color-scheme: light dark; --line: #ddd; --soft: #f6f8fa; --dim: #666; --good: #1a7f37; --bad: #c62828; --warn: #9a6700; --bar: #c8dcf5; }
+@media (prefers-color-scheme: dark) {
+  :root { --line: #333; --soft: #1c2128; --dim: #999; --good: #57c26f; --bad: #ff7b72; --warn: #d9a53a; --bar: #25456b; }
+}
+body { font: 15px/1.5 system-ui, sans-serif; max-width: 75rem; margin: 2rem auto; padding: 0 1rem; }
+h1 { font-size: 1.4rem; } h2 { font-size: 1.15rem; margin-top: 2rem; } h3 { font-size: 1rem; margin-bottom: 0.25rem; }
+table { border-collapse: collapse; width: 100%; font-variant-numeric: tabular-nums; }
+td, th { text-align: right; padding: 0.25rem 0.6rem; border-bottom: 1px solid var(--line); vertical-align: top; }
+td:first-child, th:first-child, .text td, .text th { text-align: left; }
+th { color: var(--dim); font-weight: 500; }
+pre { background: var(--soft); padding: 0.6rem; overflow-x: auto; }
+.good { color: var(--good); } .bad { color: var(--bad); font-weight: 600; } .warn { color: var(--warn); } .dim { color: var(--dim); }
+.bar { display: inline-block; height: 0.7rem; background: var(--bar); }
+.figures { display: flex; flex-wrap: wrap; gap: 1rem 2.5rem; } .figures b { display: block; font-size: 1.3rem; font-weight: 600; }`;
+
+/** A swarm's results as one page that needs nothing else, light or dark as its reader likes it. */
+export function swarmPage(collected: Collected): string {
+  const { counted, build } = collected;
+  return `<!doctype html>
+<html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width"><title>detcd swarm</title>
+<style>${style}</style></head><body>
+<h1>detcd swarm <span class="dim">build ${escapedHtml(build)}</span></h1>
+${verdict(collected)}
+${figures(collected)}
+<h2>Scenarios</h2>
+${scenarioTable(counted.scenarios)}
+${counted.groups.length === 0 ? '' : `<h2>Failures</h2>\n${counted.groups.map((group) => failure(group, collected)).join('\n')}`}
+<h2>Goals</h2>
+${goalTable(collected)}
+<h2>Faults</h2>
+${countTable('kind of fault', counted.faults)}
+${Object.keys(counted.failpoints).length === 0 ? '' : `<h2>Failpoints</h2>\n${countTable('failpoint', counted.failpoints)}`}
+</body></html>
+`;
+}
+
+function verdict({ red, missing, counted }: Collected): string {
+  const held = `every guarantee held in ${plural(counted.runs, 'run')}`;
+  if (red.length === 0 && missing.length > 0)
+    return `<p class="warn">GREEN SO FAR: ${held}; missing are ${escapedHtml(missing.join(', '))}</p>`;
+  if (red.length === 0) return `<p class="good">GREEN: ${held}</p>`;
+  return `<p class="bad">RED</p><ul>${red.map((reason) => `<li>${escapedHtml(reason.message)}</li>`).join('')}</ul>`;
+}
+
+function figures({ counted, seedsPerMinute, elapsedMs }: Collected): string {
+  const { canary, goals } = {
+    canary: counted.canary,
+    goals: counted.scenarios.flatMap((each) => each.goals),
+  };
+  const canaryText = canary.runs === 0 ? 'none' : `${canary.found} of ${canary.runs}`;
+  const all: readonly (readonly [string, string])[] = [
+    ['runs', grouped(counted.runs)],
+    ['failed', grouped(counted.failedRuns)],
+    ['seeds per minute', grouped(Math.round(seedsPerMinute))],
+    ['real time', leftText(elapsedMs)],
+    ['virtual time', leftText(counted.virtualNs / 1e6)],
+    ['goals reached', `${goals.filter(({ reached }) => reached > 0).length} of ${goals.length}`],
+    [`canary found (${canary.bug})`, canaryText],
+  ];
+  const each = all.map(([name, value]) => `<span><b>${escapedHtml(value)}</b>${escapedHtml(name)}</span>`);
+  return `<p class="figures">${each.join('')}</p>`;
+}
+
+function scenarioTable(scenarios: readonly ScenarioTally[]): string {
+  const names = ['scenario', 'runs', 'failed', 'runs/min', 'virtual', 'times real', 'events/s', 'goals'];
+  const head = names.map((name) => `<th>${name}</th>`).join('');
+  const rows = scenarios.map((scenario) => {
+    const cells = scenarioRow(scenario).map((cell, at) => {
+      const bad = at === 2 && scenario.failedRuns > 0 ? ' class="bad"' : '';
+      return `<td${bad}>${escapedHtml(cell)}</td>`;
+    });
+    return `<tr>${cells.join('')}</tr>`;
+  });
+  return `<table><tr>${head}</tr>\n${rows.join('\n')}\n</table>\n<p class="dim">Speeds are of one thread.</p>`;
+}
+
+function failure({ signature, example, runs }: FailureGroup, { sources }: Collected): string {
+  const lines = runs.slice(0, pageLinesShown).map((run) => againLine(run, sources));
+  const more = runs.length - lines.length;
+  const why =
+    example.details.length === 0
+      ? ''
+      : `<pre>${escapedHtml(example.details.map(({ message }) => message).join('\n'))}</pre>`;
+  return `<section><h3><span class="bad">${plural(runs.length, 'run')}</span> ${escapedHtml(example.id)}</h3>
+<p>${escapedHtml(locatedMessage(example))}</p>${why}
+<pre>${escapedHtml(lines.join('\n'))}${more > 0 ? `\nand ${plural(more, 'more seed')}` : ''}</pre>
+<p class="dim">${escapedHtml(signature)}</p></section>`;
+}
+
+function goalTable({ counted, goalRuns }: Collected): string {
+  const rows = counted.scenarios.flatMap(({ scenario, goals }) =>
+    goals.map((goal) => goalRow(scenario, goal, goalRuns)),
+  );
+  if (rows.length === 0) return '<p class="dim">none</p>';
+  return `<table class="text"><tr><th>scenario</th><th>goal</th><th>reached in</th></tr>\n${rows.join('\n')}\n</table>`;
+}
+
+function goalRow(scenario: string, { goal, reached, of }: GoalTally, goalRuns: number): string {
+  const judged = goalRuns > 0 && of >= goalRuns;
+  const mark = reached > 0 ? 'good' : judged ? 'bad' : 'warn';
+  return `<tr><td>${escapedHtml(scenario)}</td><td>${escapedHtml(goal)}</td><td class="${mark}">${reached} of ${plural(of, 'run')}</td></tr>`;
+}
+
+function countTable(what: string, counts: Readonly<Record<string, number>>): string {
+  const rows = Object.entries(counts);
+  if (rows.length === 0) return '<p class="dim">none</p>';
+  const most = Math.max(1, ...rows.map(([, count]) => count));
+  const lines = rows.map(([name, count]) => {
+    const percent = Math.round((count * 100) / most);
+    const mark = count === 0 ? ' class="warn"' : '';
+    return `<tr><td>${escapedHtml(name)}</td><td${mark}>${grouped(count)}</td><td style="width: 60%"><span class="bar" style="width: ${percent}%"></span></td></tr>`;
+  });
+  return `<table class="text"><tr><th>${what}</th><th>times</th><th></th></tr>\n${lines.join('\n')}\n</table>`;
+}

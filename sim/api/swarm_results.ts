@@ -1,0 +1,80 @@
+/** Reads, finds and appends to the files of a swarm's results. */
+import { closeSync, mkdirSync, openSync, readdirSync, statSync, truncateSync, writeSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import type { SwarmResult } from '../search/swarm.ts';
+import {
+  parsedResults,
+  ResultsError,
+  type ResultsFile,
+  type RunLine,
+  type SessionLine,
+} from '../search/swarm_results.ts';
+import { failureReason } from './errors.ts';
+import { UsageError } from '../base/usage_error.ts';
+import { readOpened } from './opened_file.ts';
+
+export const resultsExtension = '.jsonl';
+
+/** Reads a file of results. An unfinished last line is left out. Throws UsageError that names the file and the line. */
+export function readResults(path: string): ResultsFile {
+  const text = readOpened(path, (bytes) => bytes.toString('utf8'));
+  try {
+    return parsedResults(path, text);
+  } catch (error) {
+    throw error instanceof ResultsError ? new UsageError(`${error.message}.`) : error;
+  }
+}
+
+/** The files of results that a person names: one, or all below a folder. */
+export function resultsFiles(path: string): string[] {
+  try {
+    if (!statSync(path).isDirectory()) return [path];
+    const found = readdirSync(path, { recursive: true, encoding: 'utf8' }).filter((name) =>
+      name.endsWith(resultsExtension),
+    );
+    if (found.length === 0) {
+      throw new UsageError(
+        `${path}: expected results of \`detcd swarm\` (*${resultsExtension}), found none.`,
+      );
+    }
+    return found.sort((a, b) => (a < b ? -1 : 1)).map((name) => join(path, name));
+  } catch (error) {
+    if (error instanceof UsageError) throw error;
+    throw new UsageError(`${path}: can't read it: ${failureReason(error)}`);
+  }
+}
+
+/** Appends to a file of results, whose folder is made. `wholeBytes`: what is behind them is cut off. */
+export class ResultsWriter {
+  private readonly path: string;
+  private readonly file: number;
+
+  constructor(path: string, session: SessionLine, wholeBytes: number) {
+    this.path = path;
+    try {
+      mkdirSync(dirname(path), { recursive: true });
+      this.file = openSync(path, 'a');
+      truncateSync(path, wholeBytes);
+    } catch (error) {
+      throw new UsageError(`--out: can't write ${path}: ${failureReason(error)}`);
+    }
+    this.write(session);
+  }
+
+  add(result: SwarmResult): void {
+    const line: RunLine = { kind: 'run', ...result };
+    this.write(line);
+  }
+
+  close(): void {
+    closeSync(this.file);
+  }
+
+  private write(line: SessionLine | RunLine): void {
+    try {
+      writeSync(this.file, `${JSON.stringify(line)}\n`);
+    } catch (error) {
+      throw new UsageError(`--out: can't write ${this.path}: ${failureReason(error)}`);
+    }
+  }
+}

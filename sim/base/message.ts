@@ -1,0 +1,78 @@
+/**
+ * Messages as data. A message has a stable id and typed fields, and its English text is rendered from them once.
+ * Code compares ids and fields, and translations are keyed by id. Nothing parses or rewrites the text.
+ *
+ *     msg('raft/two-leaders', '{first} and {second} both lead term {term}', { first: 'n1', second: 'n3', term: 4 })
+ *
+ * The id and the template must be string literals, so that `npm run translations` can find them.
+ * A numeric field whose name ends in `Ns` is a virtual time, and is rendered with a unit.
+ */
+import { momentText } from './moment_text.ts';
+
+/** A field's value. A nested message is a translatable phrase. A list is rendered with commas. */
+export type MessageField = string | number | boolean | null | StructuredMessage | readonly MessageField[];
+
+/** A message with the data that it was rendered from. It is plain JSON. */
+export interface StructuredMessage {
+  /** Identifies the template, such as `raft/two-leaders`. It does not change when the wording does. */
+  readonly messageId: string;
+  readonly fields: Readonly<Record<string, MessageField>>;
+  /** The English text. */
+  readonly message: string;
+}
+
+/** A message that still needs fields which only the caller knows, such as the member's name. */
+export type PendingMessage<Name extends string> = (context: Record<Name, MessageField>) => StructuredMessage;
+
+type FieldNames<Template> = Template extends `${string}{${infer Name}}${infer Rest}`
+  ? Name | FieldNames<Rest>
+  : never;
+
+/** Creates a message. The compiler requires a field for each `{name}` in the template. */
+export function msg<Template extends string>(
+  messageId: string,
+  template: Template,
+  ...[fields]: [FieldNames<Template>] extends [never] ? [] : [Record<FieldNames<Template>, MessageField>]
+): StructuredMessage {
+  if (fields === undefined) return { messageId, fields: {}, message: template };
+  const values: StructuredMessage['fields'] = fields;
+  const message = template.replaceAll(/\{(\w+)\}/g, (_, name: string) =>
+    renderField(name, values[name] ?? null),
+  );
+  return { messageId, fields: values, message };
+}
+
+/** Wraps text that detcd did not write, such as a user's error message. It is never translated or changed. */
+export function verbatim(text: string): StructuredMessage {
+  return { messageId: 'verbatim', fields: { text }, message: text };
+}
+
+/** Formats one field. `renderNested` renders nested messages, by default in English. */
+export function renderField(
+  name: string,
+  value: MessageField,
+  renderNested = (nested: StructuredMessage): string => nested.message,
+): string {
+  if (typeof value === 'number' && name.endsWith('Ns')) return momentText(value);
+  if (typeof value !== 'object' || value === null) return String(value);
+  if ('messageId' in value) return renderNested(value);
+  return Object.values(value)
+    .map((item) => renderField(name, item, renderNested))
+    .join(', ');
+}
+
+/** An error whose message can be translated. A worker sends `structured` to the viewer. */
+export class MessageError extends Error {
+  readonly structured: StructuredMessage;
+
+  constructor(structured: StructuredMessage, options?: ErrorOptions) {
+    super(structured.message, options);
+    this.structured = structured;
+  }
+}
+
+/** The message of anything thrown. Only a `MessageError` has a translatable one. */
+export function messageOfError(error: unknown): StructuredMessage {
+  if (error instanceof MessageError) return error.structured;
+  return verbatim(error instanceof Error ? error.message : String(error));
+}

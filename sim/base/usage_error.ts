@@ -1,0 +1,16 @@
+/** Separate from input.ts, so that commands such as `detcd ctl` can start without loading zod. */
+
+/** The keys and indexes that lead to a field. */
+export type FieldPath = readonly PropertyKey[];
+
+/** Invalid input. The message names the field, the problem and the fix, and is shown without a stack trace. */
+export class UsageError extends Error {
+  override readonly name: string = 'UsageError';
+  /** The invalid field. Empty if the error is not about one field. */
+  readonly path: FieldPath;
+
+  constructor(message: string, path: FieldPath = []) {
+    super(message);
+    this.path = path;
+  }
+}

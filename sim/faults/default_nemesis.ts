@@ -1,0 +1,230 @@
+/**
+ * The nemesis of a scenario that has no script. Each seed enables a random subset of the faults (swarm testing),
+ * and then repeats one round:
+ *
+ *     wait -> start one or two faults -> wait -> heal them
+ *
+ * It injects only faults that a correct system survives: no disk loses or corrupts what was synced.
+ */
+import * as z from 'zod';
+import { nsPerMs } from '../../core/limits.ts';
+import { checkInput } from '../base/input.ts';
+import type { LinkParameters } from '../world/network.ts';
+import type { Script } from '../world/script.ts';
+import { type Nemesis, type RandomFault, usualDisk } from './nemesis.ts';
+
+const faultFamilies = [
+  'crash',
+  'kill',
+  'pause',
+  'partition',
+  'network',
+  'slowDisk',
+  'fullDisk',
+  'clock',
+  'service',
+] as const;
+
+/**
+ * - `crash`: power loss of one machine or of its whole group.
+ * - `kill`, `pause`: SIGKILL and SIGSTOP.
+ * - `partition`: isolation, splits and one-way partitions.
+ * - `network`: loss, duplication, reordering and delay.
+ * - `slowDisk`, `fullDisk`: slow fsync and ENOSPC.
+ * - `clock`: drift of up to 5 % and steps of up to 10 s.
+ * - `service`: the services' own faults that have a `draw`.
+ */
+export type FaultFamily = (typeof faultFamilies)[number];
+
+/** Options of the default nemesis. */
+export interface NemesisOptions {
+  /** What to inject, or `[]` for nothing. The default is everything, but no `fullDisk` on replicas that have roles. */
+  readonly faults?: readonly FaultFamily[];
+  /** The names of the machines and groups to target (default: all services). */
+  readonly machines?: readonly string[];
+}
+
+/** Validates `NemesisOptions`. Names are checked when the nemesis starts. */
+export const nemesisOptionsSchema = z
+  .strictObject({ faults: z.array(z.enum(faultFamilies)), machines: z.array(z.string()).min(1) })
+  .partial();
+
+/** A fault and what heals it. */
+interface Disruption {
+  readonly family: FaultFamily;
+  /** Whether it can target this machine (default true). */
+  readonly appliesTo?: (nemesis: Nemesis, machine: number, options: NemesisOptions) => boolean;
+  /** Returns the function that heals it. Besides `victim`, it may affect the other `targets`. */
+  readonly start: (nemesis: Nemesis, victim: number, targets: readonly number[]) => () => unknown;
+}
+
+/**
+ * Returns the default fault script. Throws UsageError for an invalid option.
+ *
+ * @example
+ * *nemesis(nemesis) {
+ *   nemesis.clockDrift('worker-1', 100_000);
+ *   yield* defaultNemesis({ faults: ['kill', 'pause'], machines: ['worker'] })(nemesis);
+ * }
+ */
+export function defaultNemesis(options: NemesisOptions = {}): (nemesis: Nemesis) => Script {
+  const { faults = faultFamilies, machines } = checkInput(nemesisOptionsSchema, options, 'nemesis');
+  return function* (nemesis) {
+    const { random } = nemesis;
+    const all = nemesis.machines(machines);
+    const possible = [...disruptions, ...nemesis.randomFaults.map(serviceDisruption)]
+      .filter(({ family }) => faults.includes(family))
+      .map(({ start, appliesTo }) => ({
+        start,
+        targets: all.filter((each) => appliesTo?.(nemesis, each, options) ?? true),
+      }))
+      .filter(({ targets }) => targets.length > 0);
+    if (possible.length === 0) return;
+    const enabled = random.shuffle(possible).slice(0, random.between(1, possible.length));
+    yield* nemesis.sleep(500);
+    for (;;) {
+      yield* nemesis.sleepBetween(50, 1000);
+      const heals = new Map<number, () => unknown>();
+      for (let i = 0; i < 2; i++) {
+        const { start, targets } = random.pick(enabled);
+        const victim = drawVictim(nemesis, targets);
+        if (!heals.has(victim)) heals.set(victim, start(nemesis, victim, targets));
+      }
+      yield* nemesis.sleepBetween(100, random.pick([1000, 4000, 8000]));
+      for (const heal of heals.values()) heal();
+    }
+  };
+}
+
+/** Whether it runs a program without roles. Next to replicas, that is usually the code under test. */
+function isApplication(nemesis: Nemesis, machine: number): boolean {
+  return nemesis.lane(machine).kind === 'machine';
+}
+
+/** Prefers applications, and then leaders. */
+function drawVictim(nemesis: Nemesis, targets: readonly number[]): number {
+  const { random } = nemesis;
+  const applications = targets.filter((each) => isApplication(nemesis, each));
+  if (applications.length > 0 && random.chance(2, 3)) return random.pick(applications);
+  const leaders = targets.filter((each) => nemesis.believesToLead(each));
+  return random.pick(leaders.length > 0 && random.chance(1, 2) ? leaders : targets);
+}
+
+/** Restarts only what it stopped, so that a program that has finished does not run again. */
+function takeDown(nemesis: Nemesis, machines: readonly number[], how: 'crash' | 'kill'): () => void {
+  const running = machines.filter((each) => nemesis.isUp(each));
+  for (const machine of running) nemesis[how](machine);
+  return () => running.forEach((machine) => nemesis.restart(machine));
+}
+
+/** Partitions these machines from all others. Each client is on a random side. */
+function separate(nemesis: Nemesis, machines: readonly number[]): () => void {
+  const sides = [[...machines], nemesis.others(...machines)];
+  for (const client of nemesis.clientEndpoints)
+    if (!machines.includes(client)) nemesis.random.pick(sides).push(client);
+  if (sides.every(({ length }) => length > 0)) nemesis.partition(...sides);
+  return () => nemesis.heal();
+}
+
+/** The far ends of a machine's links. */
+function neighbours(nemesis: Nemesis, machine: number): number[] {
+  return [...nemesis.machines(), ...nemesis.clientEndpoints].filter((each) => each !== machine);
+}
+
+const hasLinks = (nemesis: Nemesis, machine: number): boolean => neighbours(nemesis, machine).length > 0;
+
+function groupAmong(nemesis: Nemesis, machine: number, targets: readonly number[]): number[] {
+  return targets.filter((each) => nemesis.lane(each).group === nemesis.lane(machine).group);
+}
+
+function serviceDisruption(own: RandomFault): Disruption {
+  return {
+    family: 'service',
+    appliesTo: (nemesis, machine) => nemesis.lane(machine).group === own.group,
+    start({ random }, machine) {
+      own.inject({ random, machine });
+      return () => own.heal();
+    },
+  };
+}
+
+const badLinks: readonly Partial<LinkParameters>[] = [
+  { lossPer10k: 1000, duplicatePer10k: 1000, reorderPer10k: 5000 },
+  { delayMinNs: 20 * nsPerMs, delayMeanNs: 150 * nsPerMs },
+];
+
+const disruptions: readonly Disruption[] = [
+  { family: 'crash', start: (nemesis, victim) => takeDown(nemesis, [victim], 'crash') },
+  {
+    family: 'crash',
+    start: (nemesis, victim, targets) => takeDown(nemesis, groupAmong(nemesis, victim, targets), 'crash'),
+  },
+  { family: 'kill', start: (nemesis, victim) => takeDown(nemesis, [victim], 'kill') },
+  {
+    family: 'pause',
+    start(nemesis, victim) {
+      nemesis.pause(victim);
+      return () => nemesis.resume(victim);
+    },
+  },
+  { family: 'partition', appliesTo: hasLinks, start: (nemesis, victim) => separate(nemesis, [victim]) },
+  {
+    family: 'partition',
+    appliesTo: hasLinks,
+    start: (nemesis, _, targets) =>
+      separate(nemesis, nemesis.some(nemesis.random.between(1, Math.ceil(targets.length / 2)), targets)),
+  },
+  {
+    family: 'partition',
+    appliesTo: hasLinks,
+    start(nemesis, victim) {
+      const senders = neighbours(nemesis, victim);
+      nemesis.cutOneWay(nemesis.some(nemesis.random.between(1, senders.length), senders), [victim]);
+      return () => nemesis.heal();
+    },
+  },
+  {
+    family: 'network',
+    appliesTo: hasLinks,
+    start(nemesis, victim, targets) {
+      const change = (settings: Partial<LinkParameters>): void => {
+        if (nemesis.others(...targets).length === 0) {
+          nemesis.intervene({ kind: 'links', ...nemesis.usualLinks, ...settings });
+          return;
+        }
+        // Links between machines that are not targets must stay as they are.
+        nemesis.intervene({ kind: 'link', from: [victim], to: neighbours(nemesis, victim), settings });
+        nemesis.intervene({ kind: 'link', from: neighbours(nemesis, victim), to: [victim], settings });
+      };
+      change(nemesis.random.pick(badLinks));
+      return () => change({});
+    },
+  },
+  {
+    family: 'slowDisk',
+    start(nemesis, victim) {
+      nemesis.slowDisk(victim, { syncMinMs: 50, syncMeanMs: 200 });
+      return () => nemesis.slowDisk(victim, usualDisk);
+    },
+  },
+  {
+    family: 'fullDisk',
+    appliesTo: (nemesis, machine, { faults }) => faults !== undefined || isApplication(nemesis, machine),
+    start(nemesis, victim) {
+      const isFull = nemesis.disk(victim).usedSpaceBytes > 0 && nemesis.fillDisk(victim);
+      return () => isFull && nemesis.diskFaults(victim, {});
+    },
+  },
+  {
+    family: 'clock',
+    start(nemesis, victim, targets) {
+      const { random } = nemesis;
+      // The drift stays until the recovery phase, because it needs time to add up.
+      for (const machine of groupAmong(nemesis, victim, targets))
+        nemesis.clockDrift(machine, random.between(-50_000, 50_000));
+      const stepMs = random.between(-10_000, 10_000);
+      nemesis.clockStep(victim, stepMs);
+      return () => nemesis.clockStep(victim, -stepMs);
+    },
+  },
+];

@@ -1,0 +1,95 @@
+/** Faults that a user's service adds. */
+import * as z from 'zod';
+import { checkInput, syncFunction } from '../base/input.ts';
+import { type StructuredMessage, verbatim } from '../base/message.ts';
+import type { AnyAction, AnyFault, DrawOptions, NameOf } from './fault.ts';
+import type { Fields, ValuesOf } from './fields.ts';
+
+/** The definition of a fault. `Context` is the `faultContext` of the service's instance. */
+export interface FaultDefinition<Kind extends string, Of extends Fields, Context> {
+  /** Its name in the fault schedule. It must differ from all other faults of a scenario. */
+  readonly kind: Kind;
+  /** See `field`. If several groups have the fault, it goes to the one whose machine it names, or to the first. */
+  readonly fields: Of;
+  /** Injects it. A replay calls this too, so anything random belongs in the fields. `cause` is its trace event. */
+  readonly apply: (context: Context, values: ValuesOf<Of>, cause: number) => void;
+  /** One line for reports and the timeline. */
+  readonly describe: (values: ValuesOf<Of>, nameOf: NameOf) => string | StructuredMessage;
+  /** Strictly simpler values for the shrinker to try, the simplest first (default: it only removes the fault). */
+  readonly shrink?: (values: ValuesOf<Of>) => readonly NoInfer<ValuesOf<Of>>[];
+  /** For a lasting fault: the values that end it wherever it is active. The recovery phase applies them. */
+  readonly heal?: (context: Context) => readonly NoInfer<ValuesOf<Of>>[];
+  /** Lets the default nemesis inject it. Returns null if it makes no sense now. */
+  readonly draw?: (context: Context, options: DrawOptions) => NoInfer<ValuesOf<Of>> | null;
+}
+
+/** A fault for a service's `faults` and for `nemesis.inject`. */
+export interface CustomFault<Kind extends string = string, Of extends Fields = Fields> extends AnyFault {
+  readonly kind: Kind;
+  readonly fields: Of;
+}
+
+const fieldType = z.custom(
+  (value) => 'safeParse' in Object(value) || 'target' in Object(value),
+  'a field type such as field.machine, or a zod schema',
+);
+
+const definitionSchema = z.strictObject({
+  kind: z.string().min(1),
+  fields: z
+    .record(z.string(), fieldType)
+    .refine(
+      (fields) => !('kind' in fields || 'atNs' in fields),
+      'an object without the reserved names kind and atNs',
+    ),
+  apply: syncFunction,
+  describe: syncFunction,
+  shrink: syncFunction.optional(),
+  heal: syncFunction.optional(),
+  draw: syncFunction.optional(),
+});
+
+/**
+ * Defines a fault that is validated, recorded, replayed, shrunk and shown like the generic ones. Throws UsageError
+ * for an invalid definition.
+ *
+ * @example
+ * const evict = defineFault({
+ *   kind: 'evict',
+ *   fields: { machine: field.machine },
+ *   apply: (caches: Map<number, Cache>, { machine }) => caches.get(machine)?.clear(),
+ *   describe: ({ machine }, nameOf) => `evict the cache of ${nameOf(machine)}`,
+ *   draw: (_, { machine }) => ({ machine }),
+ * });
+ * // The service has `faults: [evict]`, and its instance has `faultContext: caches`.
+ * nemesis.inject(evict, { machine: 'cache-2' });
+ */
+export function defineFault<const Kind extends string, Of extends Fields, Context>(
+  definition: FaultDefinition<Kind, Of, Context>,
+): CustomFault<Kind, Of> {
+  const { kind, fields, apply, describe, shrink, heal, draw } = checkInput(
+    definitionSchema,
+    definition,
+    'defineFault()',
+  );
+  const actionOf = (values: object): AnyAction => ({ kind, ...values });
+  const valuesOf = ({ kind: _kind, atNs: _atNs, ...values }: AnyAction & { readonly atNs?: number }) =>
+    values as ValuesOf<Of>;
+  return {
+    kind,
+    fields,
+    apply: (context: Context, action, cause) => apply(context, valuesOf(action), cause),
+    describe(action, nameOf) {
+      const description = describe(valuesOf(action), nameOf);
+      return typeof description === 'string' ? verbatim(description) : description;
+    },
+    shrink: (action) => shrink?.(valuesOf(action)).map(actionOf) ?? [],
+    restores: (context: Context) => heal?.(context).map(actionOf) ?? [],
+    ...(draw && {
+      draw(context: Context, options) {
+        const values = draw(context, options);
+        return values === null ? null : actionOf(values);
+      },
+    }),
+  };
+}

@@ -1,0 +1,158 @@
+/**
+ * The fields of faults. A field is a zod schema, or a reference to machines. References are told apart because
+ * the nemesis resolves names in them, a run checks that they exist, and the shrinker renumbers them.
+ */
+import * as z from 'zod';
+import { checkInput, wholeNumber } from '../base/input.ts';
+
+// The public types import zod's, which name `URL`. This lets them compile without the types of Node or the DOM.
+declare global {
+  interface URL {}
+}
+
+/** A machine's number or name: `2`, `'n2'`, `'worker-1'`. */
+export type MachineRef = number | string;
+
+/** Some machines. The name of a group stands for all its members. */
+export type MachineList = string | readonly MachineRef[];
+
+/**
+ * What a reference may name: any `machine`, a `member` of the fault's own service, any `endpoint` of the network,
+ * or a `client` of the fault's own service. Clients are counted from 1, and all others go by endpoint number.
+ */
+export type ReferenceTarget = 'machine' | 'member' | 'endpoint' | 'client';
+
+/** Replaces references. Undefined means that nothing is left of them. */
+export interface ReferenceMapper {
+  one(machine: MachineRef): number | undefined;
+  many(machines: MachineList): readonly number[] | undefined;
+}
+
+/** A field that names machines. A script passes an `Input`, and the fault schedule has a `Value`. */
+export interface Reference<Value, Input = Value> {
+  readonly schema: z.ZodType<Value>;
+  readonly target: ReferenceTarget;
+  replace(value: Input, mapper: ReferenceMapper): Value | undefined;
+}
+
+/** A fault's fields by name. */
+export type Fields = Readonly<Record<string, z.ZodType | Reference<unknown>>>;
+
+type ValueOf<Of> = Of extends { readonly schema: infer Schema } ? z.output<Schema> : z.output<Of>;
+type Flat<Type> = { [Name in keyof Type]: Type[Name] };
+type WithOptionals<Of> = Flat<
+  { readonly [Name in keyof Of as undefined extends Of[Name] ? never : Name]: Of[Name] } & {
+    readonly [Name in keyof Of as undefined extends Of[Name] ? Name : never]?: Exclude<Of[Name], undefined>;
+  }
+>;
+
+/** The values of these fields, as they are recorded. */
+export type ValuesOf<Of extends Fields> = WithOptionals<{ [Name in keyof Of]: ValueOf<Of[Name]> }>;
+
+/** The values of these fields, as a script may write them. */
+export type InputsOf<Of extends Fields> = WithOptionals<{
+  [Name in keyof Of]: Of[Name] extends Reference<unknown, infer Input> ? Input : ValueOf<Of[Name]>;
+}>;
+
+/** One application of a fault, without its time. */
+export type ActionOf<Kind extends string, Of extends Fields> = Flat<{ readonly kind: Kind } & ValuesOf<Of>>;
+
+function oneReference(target: ReferenceTarget): Reference<number, MachineRef> {
+  return { schema: z.int(), target, replace: (value, mapper) => mapper.one(value) };
+}
+
+function referenceList(target: ReferenceTarget): Reference<readonly number[], MachineList> {
+  return { schema: z.array(z.int()), target, replace: (value, mapper) => mapper.many(value) };
+}
+
+export const aMachine = oneReference('machine');
+export const aMember = oneReference('member');
+export const aClient = oneReference('client');
+export const memberList = referenceList('member');
+export const endpointList = referenceList('endpoint');
+export const nanoseconds = wholeNumber(0);
+export const per10k = wholeNumber(0, 10_000);
+
+/** Milliseconds in a range, both ends included. Fractions are allowed. */
+export function millisecondsBetween(min: number, max: number): z.ZodNumber {
+  const expected = `milliseconds from ${min} to ${max}`;
+  return z.number(expected).min(min, expected).max(max, expected);
+}
+
+/** A duration in ms that is still a safe integer in ns. */
+export const aDuration = millisecondsBetween(0, 9_000_000_000);
+
+/** A duration in ms that may be Infinity. */
+export const aTimeout = z.union([aDuration, z.literal(Infinity)]);
+
+/**
+ * Validates a verb's arguments as the script wrote them. Throws UsageError. A verb needs this for every argument
+ * that does not become a field of its fault unchanged and under the same name.
+ */
+export function checkArguments<Name extends string>(
+  verb: string,
+  values: Readonly<Record<Name, unknown>>,
+  types: Readonly<Record<NoInfer<Name>, z.ZodType>>,
+): void {
+  for (const [name, type] of Object.entries<z.ZodType>(types))
+    if (!type.safeParse(values[name as Name]).success) checkInput(z.object({ [name]: type }), values, verb);
+}
+
+/** Field types for `defineFault`. Any zod schema of JSON data is a field type, too. */
+export const field = {
+  /** One machine of the service that has the fault. */
+  machine: aMember,
+  /** Several of them. */
+  machines: memberList,
+  /** A whole number in a range, both ends included. */
+  integer: wholeNumber,
+  boolean: z.boolean(),
+  string: z.string(),
+  oneOf: <const Name extends string>(...names: readonly Name[]): z.ZodType<Name> => z.enum(names),
+};
+
+const schemas = new WeakMap<Fields, z.ZodType>();
+
+/** Returns the schema of an object with exactly these fields. */
+export function schemaOf(fields: Fields): z.ZodType {
+  const schema =
+    schemas.get(fields) ??
+    z.strictObject(
+      Object.fromEntries(
+        Object.entries(fields).map(([name, each]) => [name, 'target' in each ? each.schema : each]),
+      ),
+    );
+  schemas.set(fields, schema);
+  return schema;
+}
+
+/** Returns a copy with its references replaced, or null if nothing is left of one of them. */
+export function mapReferences<Action extends object>(
+  fields: Fields,
+  action: Action,
+  mapperFor: (target: ReferenceTarget, name: string) => ReferenceMapper,
+): Action | null {
+  const copy = { ...action } as Record<string, unknown>;
+  for (const [name, each] of Object.entries(fields)) {
+    if (!('target' in each) || copy[name] === undefined) continue;
+    copy[name] = each.replace(copy[name], mapperFor(each.target, name));
+    if (copy[name] === undefined) return null;
+  }
+  return copy as Action;
+}
+
+/** Lists what a well-formed action refers to, each with the name of its field. */
+export function referencesIn(
+  fields: Fields,
+  action: object,
+): { name: string; target: ReferenceTarget; number: number }[] {
+  const found: ReturnType<typeof referencesIn> = [];
+  mapReferences(fields, action, (target, name) => {
+    const one = (number: number): number => {
+      found.push({ name, target, number });
+      return number;
+    };
+    return { one, many: (numbers: readonly number[]) => numbers.map(one) };
+  });
+  return found;
+}

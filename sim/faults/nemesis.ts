@@ -1,0 +1,494 @@
+/**
+ * What fault scripts are written with: `nemesis.crash('n2'); yield* nemesis.sleep(200); nemesis.restart('n2');`.
+ *
+ * Each fault's record brings its own verbs, and so may each service. This class adds what a script can see, how
+ * it waits, and what is made of several faults. Verbs accept names and numbers, and they return and record
+ * numbers. Naming something that the run does not have throws UsageError.
+ */
+import * as z from 'zod';
+import { checkInput, syncFunction, UsageError, wholeNumber } from '../base/input.ts';
+import type { Lane } from '../base/lane.ts';
+import type { CrashMode } from '../world/disk/faults.ts';
+import type { LinkParameters } from '../world/network.ts';
+import type { RandomStream } from '../world/random.ts';
+import { type Script, sleep, until } from '../world/script.ts';
+import { driftPpmMax } from '../world/time.ts';
+import type { CustomFault } from './define.ts';
+import { latencyChange } from './disk.ts';
+import {
+  type AnyAction,
+  type DiskView,
+  type DrawOptions,
+  type FaultWorld,
+  type VerbHost,
+  type VerbsOf,
+  verbsOf,
+} from './fault.ts';
+import {
+  aDuration,
+  aTimeout,
+  checkArguments,
+  type Fields,
+  type InputsOf,
+  type MachineList,
+  type MachineRef,
+  mapReferences,
+} from './fields.ts';
+import { genericFaults, type Intervention } from './intervention.ts';
+import { aCrashMode } from './process.ts';
+import type { FaultRegistry } from './registry.ts';
+
+/** A service's replicas, as the nemesis sees them. */
+export interface GroupView {
+  /** The current members, ascending. */
+  readonly members: readonly number[];
+  /** The machines that were never members. */
+  readonly spares: readonly number[];
+  /** The running leader of the highest term, or 0. */
+  leader(): number;
+  believesToLead(member: number): boolean;
+  isLearner(member: number): boolean;
+  /** How far a member has replicated. Without it, every member counts as caught up. */
+  commitIndex?(member: number): number;
+}
+
+/** A service's own fault that can be drawn at random. */
+export interface RandomFault {
+  /** The service's name in `machines`. */
+  readonly group: string;
+  /** Draws and injects it. */
+  inject(options: DrawOptions): void;
+  heal(): void;
+}
+
+/** What a nemesis needs of its run. */
+export interface NemesisHost extends Pick<FaultWorld, 'machine' | 'diskPolicy' | 'usualLinks'> {
+  readonly lanes: readonly Lane[];
+  readonly faults: FaultRegistry;
+  /** By their names in `machines`, in boot order. */
+  readonly groups: ReadonlyMap<string, GroupView>;
+  readonly randomFaults: readonly RandomFault[];
+  readonly record: readonly Intervention[];
+  /** Returns the machines with this host name. */
+  resolve(name: string): readonly number[];
+  hasReached(goal: string): boolean;
+  /** Validates, applies and records a fault. Returns false if nothing was done. */
+  apply(action: AnyAction): boolean;
+}
+
+/** A member that is asked to end does so within this time, or its disk stands still. */
+const stopTimeoutMs = 10_000;
+
+/** How often a story looks who leads. */
+const leaderPollMs = 20;
+
+/** How fast a disk syncs where no story has made it slow. */
+export const usualDisk = { syncMinMs: 0.3, syncMeanMs: 1.7 };
+
+const aCount = wholeNumber(0);
+const repetitions = z.union([aCount, z.literal(Infinity)]);
+
+/** The base class that holds the verbs of the generic faults. */
+class GenericVerbs {
+  readonly random: RandomStream;
+
+  constructor(random: RandomStream) {
+    this.random = random;
+  }
+}
+Object.assign(GenericVerbs.prototype, verbsOf(genericFaults));
+const WithVerbs = GenericVerbs as new (random: RandomStream) => GenericVerbs & VerbsOf<typeof genericFaults>;
+
+/** Injects faults into any machine of a run. `members` and `leader()` refer to the scenario's primary service. */
+export class Nemesis extends WithVerbs implements VerbHost {
+  private readonly host: NemesisHost;
+  private readonly group: GroupView;
+
+  constructor(host: NemesisHost, group: GroupView, random: RandomStream) {
+    super(random);
+    this.host = host;
+    this.group = group;
+  }
+
+  /** Injects a fault that is given as data. Returns false if it makes no sense now, or if its service vetoes it. */
+  intervene(action: Parameters<VerbHost['intervene']>[0]): boolean {
+    const resolved = mapReferences(this.host.faults.find(action)?.fields ?? {}, action, (target) => ({
+      one: (given) => (target === 'client' ? this.clientNumber(given) : this.machine(given)),
+      many: (given) => this.machines(given),
+    }));
+    return this.host.apply(resolved ?? action);
+  }
+
+  /** Injects a service's own fault. See `defineFault`. */
+  inject<Of extends Fields>({ kind }: CustomFault<string, Of>, values: NoInfer<InputsOf<Of>>): boolean {
+    return this.intervene({ kind, ...values });
+  }
+
+  // --- names
+
+  /** Returns the number of one machine or client. */
+  machine(name: MachineRef): number {
+    const { lanes } = this.host;
+    if (typeof name !== 'string')
+      return Number.isInteger(name) && name > 0 && name < lanes.length ? name : this.rejectMachine(name);
+    const [first = 0, ...others] = this.machines(name);
+    if (others.length === 0) return first;
+    throw new UsageError(
+      `${name} is ${others.length + 1} machines: name one, such as ${lanes[first]?.name}.`,
+    );
+  }
+
+  /** Returns the numbers of a group or a list. The default is the current members of all services. */
+  machines(names?: MachineList): number[] {
+    const { host } = this;
+    if (names === undefined) return [...host.groups.values()].flatMap(({ members }) => members);
+    return [names].flat().flatMap((name) => {
+      if (typeof name !== 'string') return this.machine(name);
+      const found = host.groups.get(name)?.members ?? host.resolve(name);
+      return found.length > 0 ? found : this.rejectMachine(name);
+    });
+  }
+
+  /** Returns a machine's name and group. */
+  lane(machine: MachineRef): Lane {
+    return this.host.lanes[this.machine(machine)] as Lane;
+  }
+
+  private rejectMachine(given: MachineRef): never {
+    const known = this.host.lanes.slice(1).map(({ id, name }) => `${id} (${name})`);
+    const hint = given === 0 ? ' leader() and untilLeader() return 0 when there is no leader.' : '';
+    throw new UsageError(`there is no machine ${JSON.stringify(given)}: use ${known.join(', ')}.${hint}`);
+  }
+
+  private clientNumber(client: MachineRef): number {
+    const { clientEndpoints } = this;
+    const number = typeof client === 'string' ? clientEndpoints.indexOf(this.machine(client)) + 1 : client;
+    if (clientEndpoints[number - 1] !== undefined) return number;
+    throw new UsageError(
+      `there is no client ${String(client)}: the run has ${clientEndpoints.length}, counted from 1`,
+    );
+  }
+
+  private groupOf(machine: MachineRef): GroupView | undefined {
+    return this.host.groups.get(this.lane(machine).group ?? '');
+  }
+
+  // --- what it sees
+
+  get members(): readonly number[] {
+    // A copy: types do not keep a person's story from sorting it.
+    return [...this.group.members];
+  }
+
+  /** Members in the smallest majority. */
+  get majority(): number {
+    return Math.floor(this.members.length / 2) + 1;
+  }
+
+  /** The running leader of the highest term, or 0 when there is none. */
+  leader(): number {
+    return this.group.leader();
+  }
+
+  /** Whether the member itself thinks it leads; several may at once, in different terms. */
+  believesToLead(member: MachineRef): boolean {
+    return this.groupOf(member)?.believesToLead(this.machine(member)) ?? false;
+  }
+
+  /** Whether its process is running, paused or about to start. */
+  isUp(member: MachineRef): boolean {
+    const { isUp, booting } = this.host.machine(this.machine(member));
+    return isUp || booting;
+  }
+
+  isPaused(member: MachineRef): boolean {
+    return this.host.machine(this.machine(member)).paused;
+  }
+
+  isLearner(member: MachineRef): boolean {
+    return this.groupOf(member)?.isLearner(this.machine(member)) ?? false;
+  }
+
+  disk(member: MachineRef): DiskView {
+    return this.host.machine(this.machine(member)).disk;
+  }
+
+  /** Where bit rot and other media faults hit its disk by default. The empty string means anywhere. */
+  mediaFolder(member: MachineRef): string {
+    return this.host.diskPolicy(this.machine(member)).mediaFolder ?? '';
+  }
+
+  /** The scenario's `links`: the network without faults. */
+  get usualLinks(): LinkParameters {
+    return this.host.usualLinks;
+  }
+
+  /** The services' own faults that can be drawn at random. */
+  get randomFaults(): readonly RandomFault[] {
+    return this.host.randomFaults;
+  }
+
+  followers(): number[] {
+    const leader = this.leader();
+    return this.members.filter((member) => member !== leader);
+  }
+
+  /** The members of all services, except these. The workload's clients are not included. */
+  others(...machines: readonly MachineRef[]): number[] {
+    // Numbers are not checked, so that `others(leader())` also works without a leader.
+    const excluded = machines.flatMap((each) => (typeof each === 'string' ? this.machines(each) : each));
+    return this.machines().filter((machine) => !excluded.includes(machine));
+  }
+
+  /** `members`, except these. */
+  peers(...machines: readonly MachineRef[]): number[] {
+    return this.others(...machines).filter((machine) => this.group.members.includes(machine));
+  }
+
+  /** A random choice of `count` members. */
+  some(count: number, from: MachineList = this.members): number[] {
+    checkArguments('some', { count }, { count: aCount });
+    return this.random.shuffle(this.machines(from)).slice(0, count);
+  }
+
+  /** Machines that were never members, and can be added. */
+  get spares(): readonly number[] {
+    return this.group.spares;
+  }
+
+  /** How many clients there are; they are numbered from 1. */
+  get clientCount(): number {
+    return this.clientEndpoints.length;
+  }
+
+  /** A client's number on the network, where clients come after the members. */
+  endpointOfClient(client: MachineRef): number {
+    return this.clientEndpoints[this.clientNumber(client) - 1] as number;
+  }
+
+  /** Those of all clients. */
+  get clientEndpoints(): number[] {
+    return this.host.lanes.filter(({ kind }) => kind === 'client').map(({ id }) => id);
+  }
+
+  // --- how it waits and speaks
+
+  sleep(ms: number): Script {
+    return sleep(ms);
+  }
+
+  /** Sleeps a random whole number of milliseconds from `lowMs` to `highMs`. */
+  sleepBetween(lowMs: number, highMs: number): Script {
+    checkArguments('sleepBetween', { lowMs, highMs }, { lowMs: aDuration, highMs: aDuration });
+    return sleep(this.random.between(lowMs, highMs));
+  }
+
+  until(condition: () => boolean, timeoutMs: number): Script<boolean> {
+    checkArguments('until', { condition, timeoutMs }, { condition: syncFunction, timeoutMs: aTimeout });
+    return until(condition, timeoutMs);
+  }
+
+  /** Waits for a leader (other than `except`) and returns it, or 0 after the timeout. */
+  *untilLeader(timeoutMs = 10_000, except: MachineRef = 0): Script<number> {
+    checkArguments('untilLeader', { timeoutMs }, { timeoutMs: aTimeout });
+    const not = typeof except === 'string' ? this.machine(except) : except;
+    yield* until(() => this.leader() !== 0 && this.leader() !== not, timeoutMs);
+    const leader = this.leader();
+    return leader === not ? 0 : leader;
+  }
+
+  /** Waits until the member knows to be committed what any member knows now; false if it does not in time. */
+  *untilCaughtUp(member: MachineRef, timeoutMs = 10_000): Script<boolean> {
+    checkArguments('untilCaughtUp', { timeoutMs }, { timeoutMs: aTimeout });
+    const [number, group] = [this.machine(member), this.groupOf(member)];
+    const indexOf = (each: number): number => group?.commitIndex?.(each) ?? 0;
+    const target = Math.max(0, ...(group?.members.map(indexOf) ?? []));
+    return yield* until(() => indexOf(number) >= target, timeoutMs);
+  }
+
+  /** Waits until the member is down (it ended at a failpoint, or by itself); false if it is not in time. */
+  untilDown(member: MachineRef, timeoutMs: number): Script<boolean> {
+    checkArguments('untilDown', { timeoutMs }, { timeoutMs: aTimeout });
+    return until(() => !this.isUp(member), timeoutMs);
+  }
+
+  /** Marks one of the scenario's "sometimes" goals as reached. */
+  reached(goal: string): void {
+    if (!this.host.hasReached(goal)) this.intervene({ kind: 'goal', goal });
+  }
+
+  /** Leaves a sentence on the timeline. */
+  note(text: string): void {
+    this.intervene({ kind: 'note', text });
+  }
+
+  // --- shapes of partitions; `heal` ends them
+
+  /** Cuts every link between the groups, both ways. Links within a group are left as they are. */
+  partition(...groups: readonly MachineList[]): void {
+    for (const from of groups) {
+      for (const to of groups) if (from !== to) this.cutOneWay(from, to);
+    }
+  }
+
+  /**
+   * Partitions a machine or a group from the members of all services. The workload still reaches it, unless
+   * there are no other members: then it is partitioned from the workload's clients.
+   */
+  isolate(member: MachineRef): void {
+    const isolated = this.machines([member]);
+    const others = this.others(member);
+    const rest = others.length > 0 ? others : this.clientEndpoints;
+    if (rest.length > 0) this.partition(isolated, rest);
+  }
+
+  /** Splits the members at random into so many groups, none of them empty, and cuts every link between two groups. */
+  split(groups = 2): readonly (readonly number[])[] {
+    checkArguments('split', { groups }, { groups: wholeNumber(1) });
+    const shuffled = this.random.shuffle(this.members);
+    const count = Math.min(groups, shuffled.length);
+    const parts = shuffled.slice(0, count).map((member) => [member]);
+    for (const member of shuffled.slice(count)) this.random.pick(parts).push(member);
+    this.partition(...parts);
+    return parts;
+  }
+
+  /** Arranges the members in a ring at random: each one reaches its two neighbours, and nobody else. Returns the order. */
+  ring(): readonly number[] {
+    const order = this.random.shuffle(this.members);
+    const size = order.length;
+    for (const [place, member] of order.entries()) {
+      const neighbours = [order[(place + 1) % size], order[(place + size - 1) % size]];
+      const far = order.filter((other) => other !== member && !neighbours.includes(other));
+      if (far.length > 0) this.cutOneWay([member], far);
+    }
+    return order;
+  }
+
+  /** Splits the others in two halves that reach each other only by way of this member. */
+  bridge(member: MachineRef): void {
+    const others = this.random.shuffle(this.others(member));
+    const half = Math.floor(others.length / 2);
+    if (half > 0) this.partition(others.slice(0, half), others.slice(half));
+  }
+
+  /** Cuts a client off from some members, or from all, until `heal`. On the network clients have the numbers after the members. */
+  cutOffClient(client: MachineRef, members: MachineList = this.members): void {
+    this.partition([this.endpointOfClient(client)], members);
+  }
+
+  /** Every client loses these members; between the members all is well. */
+  cutOffClients(members: MachineList): void {
+    this.partition(this.clientEndpoints, members);
+  }
+
+  /** Members leave the network one by one in random order, and come back one by one in another; each step takes up to `stepMsMax`. */
+  *swizzle(members: MachineList, stepMsMax: number): Script {
+    checkArguments('swizzle', { stepMsMax }, { stepMsMax: aDuration });
+    for (const member of this.random.shuffle(this.machines(members))) {
+      const others = this.others(member);
+      if (others.length > 0) this.partition([member], others);
+      yield* this.sleepBetween(1, stepMsMax);
+    }
+    const back = this.random.shuffle(this.machines(members));
+    for (const [place, member] of back.entries()) {
+      const inside = this.others(...back.slice(place));
+      this.release([member], inside);
+      this.release(inside, [member]);
+      yield* this.sleepBetween(1, stepMsMax);
+    }
+  }
+
+  // --- ends and starts
+
+  /** Crash, wait, restart. */
+  *bounce(member: MachineRef, downMs: number, mode: CrashMode = 'random'): Script {
+    checkArguments('bounce', { downMs, mode }, { downMs: aDuration, mode: aCrashMode });
+    this.crash(member, mode);
+    yield* sleep(downMs);
+    this.restart(member);
+  }
+
+  /** Asks it to end, waits until it has and as long again as told, starts it. False if it did not end within 10 s. */
+  *restartGracefully(member: MachineRef, downMs: number): Script<boolean> {
+    checkArguments('restartGracefully', { downMs }, { downMs: aDuration });
+    if (!this.stop(member)) return false;
+    const ended = yield* until(() => !this.isUp(member), stopTimeoutMs);
+    yield* sleep(downMs);
+    this.restart(member);
+    return ended;
+  }
+
+  /** Restarts the members one by one, each when the one before has caught up, or after 10 s. */
+  *rollingRestart(how: 'graceful' | 'crash', downMs: number): Script {
+    checkArguments(
+      'rollingRestart',
+      { how, downMs },
+      { how: z.enum(['graceful', 'crash']), downMs: aDuration },
+    );
+    for (const member of this.random.shuffle(this.members)) {
+      if (how === 'graceful') yield* this.restartGracefully(member, downMs);
+      else yield* this.bounce(member, downMs);
+      yield* this.untilCaughtUp(member);
+    }
+  }
+
+  /** Crashes a member again and again: each time soon after its start, when it may still be recovering. */
+  *killInALoop(member: MachineRef, times: number, upMsMax: number): Script {
+    checkArguments('killInALoop', { times, upMsMax }, { times: repetitions, upMsMax: aDuration });
+    for (let i = 0; i < times; i++) {
+      this.crash(member);
+      yield* this.sleepBetween(1, 100);
+      if (!this.restart(member)) return;
+      yield* this.sleepBetween(1, upMsMax);
+    }
+  }
+
+  /** Strikes whoever leads, as soon as somebody does, so many times; `strike` undoes itself what it did. */
+  *huntLeaders(times: number, strike: (leader: number) => Script): Script {
+    checkArguments('huntLeaders', { times, strike }, { times: repetitions, strike: syncFunction });
+    for (let i = 0; i < times; i++) {
+      const leader = yield* this.untilLeader();
+      if (leader !== 0) yield* strike(leader);
+    }
+  }
+
+  /** For so long, the disk of whoever leads is slow, and of nobody else. */
+  *slowLeaderDisk(
+    forMs: number,
+    change: { readonly syncMinMs: number; readonly syncMeanMs: number },
+  ): Script {
+    checkInput(latencyChange, change, 'slowLeaderDisk');
+    checkArguments('slowLeaderDisk', { forMs }, { forMs: aTimeout });
+    let slow = 0;
+    let overMs = 0;
+    for (; overMs < forMs; overMs += leaderPollMs) {
+      const leader = this.leader();
+      if (leader !== 0 && leader !== slow) {
+        if (slow !== 0) this.slowDisk(slow, usualDisk);
+        this.slowDisk(leader, change);
+        slow = leader;
+      }
+      yield* sleep(leaderPollMs);
+    }
+    if (slow !== 0) this.slowDisk(slow, usualDisk);
+  }
+
+  /** What the pause of a virtual machine does: the process stops, and when it goes on its clock has missed the time. */
+  suspend(member: MachineRef): void {
+    if (!this.isUp(member) || this.isPaused(member)) return;
+    this.pause(member);
+    this.freezeClock(member);
+  }
+
+  unsuspend(member: MachineRef): void {
+    this.thawClock(member);
+    this.resume(member);
+  }
+
+  /** Lets every member's clock run at a speed of its own, up to so many parts per million too fast or too slow. */
+  driftClocks(ppmMax: number): void {
+    checkArguments('driftClocks', { ppmMax }, { ppmMax: wholeNumber(0, driftPpmMax) });
+    for (const member of this.members) this.clockDrift(member, this.random.between(-ppmMax, ppmMax));
+  }
+}

@@ -1,0 +1,264 @@
+/**
+ * Looks up faults by kind, to validate, describe and shrink them. A registry has the generic faults and those of
+ * some services. It can still describe other kinds, from the descriptions that their run recorded.
+ */
+import * as z from 'zod';
+import { checkInput, UsageError } from '../base/input.ts';
+import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
+import type { Lane } from '../base/lane.ts';
+import { clockFaults } from './clock.ts';
+import { diskFaultRecords } from './disk.ts';
+import { type AnyAction, type AnyFault, flagOf, type FlagWords, type NameOf, type Target } from './fault.ts';
+import { mapReferences, nanoseconds, type ReferenceTarget, referencesIn, schemaOf } from './fields.ts';
+import { genericFaults, type Intervention, type InterventionAction, shortMoment } from './intervention.ts';
+import { networkFaults } from './network.ts';
+
+/** A service, as far as its faults are concerned. */
+export interface FaultSource {
+  readonly kind: string;
+  readonly faults?: readonly AnyFault[];
+}
+
+/** What is needed of a run to describe its faults. */
+export interface FaultNames {
+  readonly lanes: readonly Lane[];
+  readonly faultDescriptions?: Readonly<Record<string, string>>;
+}
+
+/** An entry of the viewer's fault menu. */
+export interface MenuItem {
+  readonly id: string;
+  readonly label: StructuredMessage;
+  readonly group: 'Process' | 'Network' | 'Disk' | 'Clock' | 'Network link' | 'Client' | 'Cluster';
+  readonly action: InterventionAction;
+}
+
+const entrySchema = z.object({ atNs: nanoseconds, kind: z.string() });
+const targetGroups = {
+  member: 'Process',
+  link: 'Network link',
+  client: 'Client',
+  cluster: 'Cluster',
+} as const;
+const machineGroups = [
+  ['Network', networkFaults],
+  ['Disk', diskFaultRecords],
+  ['Clock', clockFaults],
+] as const;
+
+/** Returns the faults that a scenario can have. */
+export function faultsOf({
+  machines,
+}: {
+  readonly machines: Readonly<Record<string, FaultSource>>;
+}): FaultRegistry {
+  return new FaultRegistry(Object.values(machines));
+}
+
+/** A set of faults with distinct kinds. */
+export class FaultRegistry {
+  private readonly byKind = new Map<string, AnyFault>(genericFaults.map((each) => [each.kind, each]));
+  /** The kinds of the services that have each fault. Generic faults are absent. */
+  private readonly owners = new Map<string, readonly string[]>();
+
+  constructor(services: readonly FaultSource[] = []) {
+    for (const service of services) this.add(service);
+  }
+
+  /** Adds a service's faults. Throws UsageError if another fault has the same kind. */
+  add({ kind: service, faults = [] }: FaultSource): void {
+    for (const each of faults) {
+      const owners = this.owners.get(each.kind) ?? [];
+      const isTaken = (this.byKind.get(each.kind) ?? each) !== each && !owners.includes(service);
+      if (isTaken || faults.find(({ kind }) => kind === each.kind) !== each)
+        throw new UsageError(
+          `the service ${service} has a fault "${each.kind}", but that kind is taken: rename it.`,
+        );
+      this.byKind.set(each.kind, each);
+      this.owners.set(each.kind, [...owners, service]);
+    }
+  }
+
+  get all(): readonly AnyFault[] {
+    return [...this.byKind.values()];
+  }
+
+  find({ kind }: AnyAction): AnyFault | undefined {
+    return this.byKind.get(kind);
+  }
+
+  /** Whether it works on any machine. `only` names raft's message types, so it does not. */
+  isGeneric(action: InterventionAction): boolean {
+    return (
+      this.byKind.has(action.kind) &&
+      !this.owners.has(action.kind) &&
+      !('only' in action && action.only !== undefined)
+    );
+  }
+
+  // --- validation
+
+  /** Returns the action's fault. Throws UsageError unless it is well-formed and names only what the run has. */
+  checkAction({ kind, ...values }: AnyAction, lanes: readonly Lane[], subject: string): AnyFault {
+    const known = this.byKind.get(kind);
+    if (known === undefined)
+      throw new UsageError(
+        `${subject}: no service of this scenario has this fault. The kinds are ${[...this.byKind.keys()].join(', ')}.`,
+      );
+    checkInput(schemaOf(known.fields), values, subject);
+    const owners = this.owners.get(kind) ?? [];
+    for (const { name, target, number } of referencesIn(known.fields, values)) {
+      const choices = choicesFor(target, lanes, owners);
+      if (choices.some(({ id }) => id === number)) continue;
+      const what =
+        target === 'member'
+          ? `a machine of ${owners[0]}`
+          : `a ${target === 'client' ? target : 'machine'} of this run`;
+      const given = target === 'member' && number > 0 ? (lanes[number]?.name ?? number) : number;
+      const listed = choices.map((lane) => `${lane.id} (${lane.name})`).join(', ');
+      throw new UsageError(
+        `${subject}: \`${name}\` names ${given}, which is not ${what}: ${listed === '' ? 'there is none' : `use ${listed}`}.`,
+      );
+    }
+    return known;
+  }
+
+  /** Validates a fault schedule and returns it stably sorted by time. Throws UsageError. */
+  parseSchedule(entries: readonly unknown[], lanes: readonly Lane[]): readonly Intervention[] {
+    for (const [index, entry] of entries.entries()) {
+      const { atNs: _, ...action } = checkInput(entrySchema, entry, `fault ${index + 1}`) as Intervention;
+      this.checkAction(action, lanes, `fault ${index + 1} (${action.kind})`);
+    }
+    return (entries as readonly Intervention[]).toSorted((a, b) => a.atNs - b.atNs);
+  }
+
+  /** Validates a trace file's faults. Unknown kinds pass, because they can still be shown. Throws UsageError. */
+  checkRecorded({
+    interventions,
+    lanes,
+  }: FaultNames & { readonly interventions: readonly Intervention[] }): void {
+    this.parseSchedule(
+      interventions.filter(({ kind }) => this.byKind.has(kind)),
+      lanes,
+    );
+  }
+
+  /** Returns the action in the text of an `intervene` event, or null if it is malformed. */
+  actionIn(text: string): InterventionAction | null {
+    try {
+      const action = JSON.parse(text) as InterventionAction;
+      const { kind, ...values } = action;
+      const known = this.byKind.get(kind);
+      return typeof kind === 'string' &&
+        (known === undefined || schemaOf(known.fields).safeParse(values).success)
+        ? action
+        : null;
+    } catch {
+      return null;
+    }
+  }
+
+  // --- descriptions
+
+  /** `crash n2, unsynced writes are lost`. */
+  describe(action: AnyAction, { lanes, faultDescriptions }: FaultNames): StructuredMessage {
+    return (
+      this.find(action)?.describe(action, namesOf(lanes)) ??
+      verbatim(faultDescriptions?.[JSON.stringify({ ...action, atNs: undefined })] ?? action.kind)
+    );
+  }
+
+  /** `at 2.541 s  crash n2, unsynced writes are lost`. */
+  describeTimed(entry: Intervention, run: FaultNames): StructuredMessage {
+    return msg('fault/timed', 'at {time}  {fault}', {
+      time: shortMoment(entry.atNs),
+      fault: this.describe(entry, run),
+    });
+  }
+
+  /** Labels simultaneous actions for the timeline: `cut n1 | n2 n3`. Only those of the first one's kind count. */
+  flag(actions: readonly InterventionAction[], run: FaultNames): FlagWords {
+    const alike = actions.filter(({ kind }) => kind === actions[0]?.kind) as [InterventionAction];
+    return (
+      this.find(alike[0])?.flag?.(alike, namesOf(run.lanes)) ??
+      flagOf(
+        verbatim(alike.map((each) => this.describe(each, run).message).join('; ')),
+        verbatim(alike[0].kind),
+      )
+    );
+  }
+
+  /** Whether it ends another fault. */
+  isRepair(action: InterventionAction): boolean {
+    return this.find(action)?.repairs?.(action) ?? false;
+  }
+
+  /** Whether it is a client's request, which breaks nothing. */
+  isRequest(action: InterventionAction): boolean {
+    return this.find(action)?.isRequest ?? false;
+  }
+
+  /** Lists what each fault offers for a target. The caller filters by `isGeneric` for other services' machines. */
+  menu(target: Target): MenuItem[] {
+    return this.all.flatMap((each) => {
+      const family =
+        target.kind === 'member'
+          ? machineGroups.find(([, faults]) => faults.some(({ kind }) => kind === each.kind))
+          : undefined;
+      const group = family?.[0] ?? targetGroups[target.kind];
+      return (each.menu?.(target) ?? []).map(([id, label, action]) => ({
+        id,
+        label,
+        group,
+        action: action as InterventionAction,
+      }));
+    });
+  }
+
+  // --- shrinking
+
+  /** Simpler forms of an action, the simplest first. */
+  shrinkCandidates(action: InterventionAction): readonly InterventionAction[] {
+    return (this.find(action)?.shrink?.(action) ?? []) as readonly InterventionAction[];
+  }
+
+  /**
+   * Translates a fault schedule to new numbers of endpoints and, if given, of clients among themselves. A fault
+   * that concerns only machines without a new number is left out.
+   */
+  renumbered(
+    schedule: readonly Intervention[],
+    endpoints: ReadonlyMap<number, number>,
+    clients?: ReadonlyMap<number, number>,
+  ): Intervention[] {
+    const mapperFor = (target: ReferenceTarget) => {
+      const numbers = target === 'client' ? clients : endpoints;
+      const one = (number: number): number | undefined =>
+        numbers === undefined ? number : numbers.get(number);
+      const many = (list: readonly number[]): number[] | undefined => {
+        const left = list.flatMap((number) => one(number) ?? []);
+        return left.length === 0 ? undefined : left;
+      };
+      return { one, many };
+    };
+    return schedule.flatMap((entry) => mapReferences(this.find(entry)?.fields ?? {}, entry, mapperFor) ?? []);
+  }
+}
+
+function namesOf(lanes: readonly Lane[]): NameOf {
+  return (endpoint) => lanes[endpoint]?.name ?? `#${endpoint}`;
+}
+
+/** What a reference may name, each with the number that stands for it. */
+function choicesFor(
+  target: ReferenceTarget,
+  lanes: readonly Lane[],
+  services: readonly string[],
+): Pick<Lane, 'id' | 'name'>[] {
+  if (target === 'client')
+    return lanes.filter(({ kind }) => kind === 'client').map(({ name }, i) => ({ id: i + 1, name }));
+  if (target !== 'member') return lanes.slice(1);
+  return lanes.filter(({ kind, service }) =>
+    service === undefined ? kind === 'member' : services.includes(service),
+  );
+}

@@ -1,0 +1,407 @@
+/**
+ * The workload's clients, unless the primary service brings its own. Each is a machine that runs one script, so
+ * faults apply to it. Its operations form the history that the scenario's `model` checks.
+ *
+ *     client    invoke, requestSend ---+                                +--> responseDeliver, return
+ *     machine                          +--> requestDeliver, responseSend
+ */
+import * as z from 'zod';
+import { nsPerMs } from '../../core/limits.ts';
+import { checkInput } from '../base/input.ts';
+import type { Operation } from '../checkers/history/operation.ts';
+import { dataText } from '../checkers/linearizability/model.ts';
+import { dropReasons, Kind, operationKindNames, statusNames } from '../trace/kinds.ts';
+import { msg } from '../base/message.ts';
+import type { Property } from '../trace/violation.ts';
+import type { RandomStream } from '../world/random.ts';
+import {
+  isSleep,
+  isUntil,
+  type Script,
+  ScriptRunner,
+  sleep,
+  type Wait,
+  wakeDelayNs,
+} from '../world/script.ts';
+import { copyData, ProgramError, transmit } from './datagrams.ts';
+import { type HttpRequest, type HttpResponse, sendHttp } from './http_client.ts';
+import { type ProcessHost, ProcessMachine } from './process.ts';
+import type { World } from './world.ts';
+
+/** What a workload script uses: `const answer = yield* client.ask(1, { get: 'x' })`. */
+export interface Client {
+  /** From 1. */
+  readonly number: number;
+  /** The members of the primary service: 1, 2, ... */
+  readonly members: readonly number[];
+  readonly random: RandomStream;
+  /** True when the script should finish. Only with `windDownMs`. */
+  readonly over: boolean;
+  /** Sends a request to a process's `onRequest`. `to` is one of `members`, or any machine's name. */
+  readonly ask: (to: number | string, request: unknown, options?: AskOptions) => Script<Answer>;
+  /** Sends an HTTP request (default GET). A model gets an `HttpRequest` as input and an `HttpResponse` as output. */
+  readonly fetch: (url: string, options?: FetchOptions) => Script<Answer<HttpResponse>>;
+  readonly sleep: (ms: number) => Script;
+  /** Records plain data for the scenario's checks. */
+  readonly note: (topic: string, data: unknown) => void;
+}
+
+/** Options of one operation. */
+export interface AskOptions {
+  /** After this time the outcome is unknown (default 1000). */
+  readonly timeoutMs?: number;
+  /** False keeps it out of the history, for requests such as "who is the leader?" (default true). */
+  readonly judged?: boolean;
+}
+
+/** Options of `client.fetch`. */
+export interface FetchOptions extends AskOptions, Partial<Omit<HttpRequest, 'url'>> {}
+
+/** `refused`: it certainly had no effect. `unknown`: it timed out, and may have had one or may still have one. */
+export type Answer<Value = unknown> =
+  | { readonly status: 'ok'; readonly answer: Value }
+  | { readonly status: 'refused' }
+  | { readonly status: 'unknown' };
+
+/** The response to a request that certainly had no effect: `respond(refused)`. */
+export const refused: unique symbol = Symbol.for('detcd: refused');
+
+/** Runs the workload. A service that has its own client protocol implements this. */
+export interface ClientPool<ScriptClient> {
+  /** See `RunInfo.unscriptedOperations` (default: none). */
+  readonly unscriptedOperations?: readonly number[];
+  /** Starts each client's script. */
+  start(workload: (client: ScriptClient, number: number) => Script): void;
+  /** Ends the workload once the faults are healed. Returns whether all scripts finished within `windDownMs`. */
+  finish(windDownMs: number): boolean;
+  /** Whether any script did more than sleep. */
+  hasRequested(): boolean;
+  /** The operations for the scenario's `model`. */
+  history(): readonly Operation<unknown, unknown>[];
+}
+
+const progress: Property = {
+  id: 'workload/progress',
+  guarantee:
+    'When all faults have ended, every client gets an answer within a bounded virtual time (liveness).',
+};
+const progressMs = 20_000;
+const askOptions = z.strictObject({
+  timeoutMs: z.number().min(0).optional(),
+  judged: z.boolean().optional(),
+});
+const fetchOptions = askOptions
+  .extend({ method: z.string(), headers: z.record(z.string(), z.string()), body: z.string() })
+  .partial();
+
+/** An operation that has been invoked. Only the first call of `complete` counts. */
+interface PendingOperation {
+  readonly id: number;
+  readonly event: number;
+  readonly complete: (answer: Answer) => void;
+}
+
+/** What a script yields to perform an operation. */
+interface OperationWait {
+  readonly kind: 'ask';
+  readonly input: unknown;
+  readonly options: AskOptions;
+  /** It may return a function that cleans up when the operation ends. */
+  readonly send: (host: ProcessHost, operation: PendingOperation) => (() => void) | void;
+}
+
+function* perform<Value>(wait: OperationWait): Script<Answer<Value>> {
+  return (yield { ...wait }) as Answer<Value>;
+}
+
+/** One client's state, which outlives its processes. */
+interface ClientState {
+  /** Its process id in the history. It gets a new one whenever an operation may still be pending. */
+  process: number;
+  isFinished: boolean;
+  /** Since the faults were healed. */
+  hasAnswer: boolean;
+  /** When its last operation ended, or Infinity while one is pending. */
+  busyUntilNs: number;
+}
+
+/** The default client pool. */
+export class ScriptClients implements ClientPool<Client> {
+  readonly machines: readonly ProcessMachine[];
+  private readonly world: World;
+  private readonly members: readonly number[];
+  private readonly isSequential: boolean;
+  private readonly states: readonly ClientState[];
+  private readonly operations: Operation<unknown, unknown>[] = [];
+  private workload: ((client: Client, number: number) => Script) | null = null;
+  private sequence = 0;
+  private isOver = false;
+  private requested = false;
+
+  /** `members` are the machine numbers of the primary service. */
+  constructor(world: World, members: readonly number[], isSequential: boolean) {
+    this.world = world;
+    this.members = members;
+    this.isSequential = isSequential;
+    this.states = Array.from({ length: world.sizes.clients }, (_, i) => ({
+      process: i + 1,
+      isFinished: false,
+      hasAnswer: false,
+      busyUntilNs: 0,
+    }));
+    this.machines = this.states.map((state, i) => {
+      const client = this.createClient(i + 1);
+      const start = (host: ProcessHost): object => {
+        if (this.workload !== null) this.runScript(host, state, this.workload(client, client.number));
+        return {};
+      };
+      return new ProcessMachine(
+        world,
+        world.endpointOfClient(client.number),
+        { name: 'workload', start },
+        'never',
+      );
+    });
+  }
+
+  start(workload: (client: Client, number: number) => Script): void {
+    this.workload = workload;
+    this.world.declare(progress);
+    for (const machine of this.machines) machine.scheduleBoot(this.world.drawBootDelayNs());
+  }
+
+  finish(windDownMs: number): boolean {
+    if (this.workload === null) return false;
+    const { states, world } = this;
+    const startNs = world.scheduler.nowNs;
+    for (const state of states) state.hasAnswer = false;
+    const isWaiting = (state: ClientState): boolean => !state.isFinished && !state.hasAnswer;
+    world.run(world.scheduler.nowNs + progressMs * nsPerMs, () => !states.some(isWaiting));
+    // A client that only slept was not waiting for the system.
+    const clients = states.flatMap((state, i) =>
+      isWaiting(state) && state.busyUntilNs > startNs ? [`c${i + 1}`] : [],
+    );
+    if (clients.length > 0) {
+      const fields = { clients, seconds: progressMs / 1000 };
+      world.report(
+        progress,
+        msg(
+          'workload/no-response',
+          '{clients} got no answer within {seconds} s after all faults had ended',
+          fields,
+        ),
+      );
+    }
+    this.isOver = windDownMs > 0;
+    const areFinished = (): boolean => states.every(({ isFinished }) => isFinished);
+    if (this.isOver && !areFinished()) world.run(world.scheduler.nowNs + windDownMs * nsPerMs, areFinished);
+    for (const machine of this.machines) machine.shutDown();
+    return this.isOver && areFinished();
+  }
+
+  hasRequested(): boolean {
+    return this.requested;
+  }
+
+  history(): readonly Operation<unknown, unknown>[] {
+    return this.operations;
+  }
+
+  private createClient(number: number): Client {
+    const { world } = this;
+    const isOver = (): boolean => this.isOver;
+    return {
+      number,
+      members: this.members.map((_, i) => i + 1),
+      random: world.random.fork(`client/${number}`),
+      get over() {
+        return isOver();
+      },
+      ask: (to, request, options = {}) => {
+        checkInput(askOptions, options, 'client.ask()');
+        const [server, input] = [this.serverAt(to), copyData(request, 'a request')];
+        return perform({
+          kind: 'ask',
+          input,
+          options,
+          send: (host, operation) => sendRequest(host, server, input, operation),
+        });
+      },
+      fetch(url, options = {}) {
+        const { method = 'GET', headers, body } = checkInput(fetchOptions, options, 'client.fetch()');
+        const input = {
+          method,
+          url,
+          ...(headers && { headers: { ...headers } }),
+          ...(body !== undefined && { body }),
+        };
+        const send: OperationWait['send'] = (host, { event, complete }) => {
+          host.machine.cause = event;
+          return sendHttp(host, input, (answer) =>
+            complete(typeof answer === 'string' ? { status: answer } : { status: 'ok', answer }),
+          );
+        };
+        return perform({ kind: 'ask', input, options, send });
+      },
+      sleep,
+      note: (topic, data) => world.noteOf(number, topic, copyData(data, 'a note')),
+    };
+  }
+
+  private serverAt(to: number | string): ProcessMachine {
+    const [number = 0, ...others] =
+      typeof to === 'string' ? this.world.dns.resolve(to) : [this.members[to - 1]];
+    const server = this.world.endpoints[number];
+    if (server instanceof ProcessMachine && others.length === 0) return server as ProcessMachine;
+    throw new ProgramError(
+      `ask: there is no member ${to}: use 1 to ${this.members.length}, or one machine's name`,
+    );
+  }
+
+  private runScript(host: ProcessHost, state: ClientState, script: Script): void {
+    const { scheduler } = this.world;
+    const runner = new ScriptRunner(script);
+    state.busyUntilNs = 0;
+    host.onEnd(() => (state.process += this.states.length));
+    const proceed = (wait: Wait | null): void => {
+      state.isFinished = wait === null;
+      if (wait === null) return;
+      this.requested ||= !isSleep(wait);
+      if (isSleep(wait) || isUntil(wait))
+        host.setTimer(wakeDelayNs(wait), () => proceed(runner.wake(scheduler.nowNs)));
+      else if (isOperationWait(wait))
+        this.invoke(host, state, wait, (answer) => proceed(runner.resume(scheduler.nowNs, answer)));
+      else
+        throw new ProgramError(
+          `a workload yields ${dataText(wait.kind)}: use yield* with the client's methods`,
+        );
+    };
+    proceed(runner.resume(scheduler.nowNs, undefined));
+  }
+
+  /** Records an operation in the history and the trace, sends it, and calls back with its outcome. */
+  private invoke(
+    host: ProcessHost,
+    state: ClientState,
+    wait: OperationWait,
+    then: (answer: Answer) => void,
+  ): void {
+    const { trace, scheduler, counts } = this.world;
+    const {
+      input,
+      options: { judged = true, timeoutMs = 1000 },
+    } = wait;
+    const { number: lane, cause } = host.machine;
+    const id = this.world.nextOperationId();
+    const text = trace.string(JSON.stringify({ kind: 'other', words: dataText(input) }));
+    const event = trace.add(
+      Kind.invoke,
+      lane,
+      cause,
+      id,
+      state.process,
+      operationKindNames.indexOf('other'),
+      text,
+    );
+    const call = {
+      id,
+      process: state.process,
+      client: host.name,
+      input,
+      callNs: scheduler.nowNs,
+      callSequence: this.sequence++,
+    };
+    const index = this.operations.length;
+    if (judged)
+      this.operations.push({ ...call, returnNs: null, returnSequence: null, outcome: { status: 'unknown' } });
+    let isPending = true;
+    state.busyUntilNs = Infinity;
+    const complete = (answer: Answer): void => {
+      if (!isPending || host.hasEnded) return;
+      isPending = false;
+      state.busyUntilNs = scheduler.nowNs;
+      cleanUp?.();
+      host.enter(trace.length - 1, () => {
+        // To a model, undefined means that the response is unknown, which would excuse anything.
+        const outcome =
+          answer.status === 'ok'
+            ? { status: answer.status, output: copyData(answer.answer) ?? null }
+            : { status: answer.status === 'refused' ? ('fail' as const) : answer.status };
+        const returned = { ...call, returnNs: scheduler.nowNs, returnSequence: this.sequence++, outcome };
+        if (judged) this.operations[index] = returned;
+        counts.operations[outcome.status]++;
+        const words = answer.status === 'ok' ? dataText(answer.answer) : answer.status;
+        trace.add(
+          Kind.return,
+          lane,
+          event,
+          id,
+          statusNames.indexOf(outcome.status),
+          0,
+          trace.string(JSON.stringify({ words })),
+        );
+        state.hasAnswer ||= answer.status === 'ok';
+        // Under sequential consistency a client's own order binds it even after an unknown outcome.
+        if (answer.status === 'unknown' && !this.isSequential) state.process += this.states.length;
+        then(answer);
+      });
+    };
+    host.setTimer(timeoutMs * nsPerMs, () => complete({ status: 'unknown' }));
+    const cleanUp = wait.send(host, { id, event, complete });
+  }
+}
+
+function isOperationWait(wait: { readonly kind: string }): wait is OperationWait {
+  return wait.kind === 'ask';
+}
+
+/** Carries a request to a process's `onRequest`, and its response back. Neither is ever duplicated. */
+function sendRequest(
+  { world, machine }: ProcessHost,
+  server: ProcessMachine,
+  request: unknown,
+  operation: PendingOperation,
+): void {
+  const { trace } = world;
+  const carry = (
+    leg: 'request' | 'response',
+    from: number,
+    to: number,
+    cause: number,
+    then: (event: number) => void,
+  ): void => {
+    const sent = trace.add(Kind[`${leg}Send`], from, cause, to, operation.id);
+    transmit(world, {
+      from,
+      to,
+      mayDuplicate: false,
+      onArrival: () => then(trace.add(Kind[`${leg}Deliver`], to, sent, from, operation.id)),
+      onDrop(reason) {
+        world.counts.dropped++;
+        trace.add(Kind.requestDrop, to, sent, from, operation.id, dropReasons.indexOf(reason));
+      },
+    });
+  };
+  carry('request', machine.number, server.number, operation.event, (event) => {
+    const { host, process } = server;
+    const reply = (answer: Answer, cause: number): void =>
+      carry('response', server.number, machine.number, cause, () => operation.complete(answer));
+    if (host === null || process?.onRequest === undefined) return reply({ status: 'refused' }, event);
+    let hasResponded = false;
+    const respond = (response: unknown): void => {
+      if (hasResponded || host.hasEnded) return;
+      hasResponded = true;
+      reply(
+        response === refused
+          ? { status: 'refused' }
+          : { status: 'ok', answer: copyData(response, 'an answer') },
+        server.cause,
+      );
+    };
+    host.enter(
+      event,
+      () => process.onRequest?.(copyData(request), respond, machine.number - world.sizes.machines),
+      'onRequest',
+    );
+  });
+}

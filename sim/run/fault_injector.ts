@@ -1,0 +1,275 @@
+/**
+ * The only way in which faults enter a world.
+ *
+ *     validate -> does it make sense now? -> does the disk policy allow it? -> record -> trace -> apply
+ *
+ * A fault that is refused at either question leaves no mark, so a replay never sees it.
+ */
+import { UsageError } from '../base/input.ts';
+import type { Lane } from '../base/lane.ts';
+import type { VirtualDisk } from '../world/disk/disk.ts';
+import type { LinkParameters, VirtualNetwork } from '../world/network.ts';
+import type { AnyAction, AnyFault, DiskPolicy, FaultWorld } from '../faults/fault.ts';
+import { referencesIn } from '../faults/fields.ts';
+import { genericFaults, type Intervention, type InterventionAction } from '../faults/intervention.ts';
+import { type GroupView, Nemesis, type NemesisHost, type RandomFault } from '../faults/nemesis.ts';
+import { FaultRegistry } from '../faults/registry.ts';
+import { VirtualMachine } from './machine.ts';
+import { type NodeStatus, ProcessMachine } from './process.ts';
+import type { MachineGroup, World } from './world.ts';
+
+/** How a service's instance takes part in fault injection. The generic faults need none of this. */
+export interface FaultHooks<Verbs = unknown> {
+  /** What the service's own faults receive as their first argument. */
+  readonly faultContext?: unknown;
+  /** Its current members and leader (default: the machines that boot, and the status that their processes set). */
+  readonly groupView?: GroupView;
+  readonly diskPolicy?: DiskPolicy;
+  /** It tags what it sends with raft's message types, so that `only` can select messages (default false). */
+  readonly hasTypedMessages?: boolean;
+  /** Returns methods to add to a nemesis. They must change the run only by injecting faults. */
+  verbs?(nemesis: Nemesis): Verbs;
+}
+
+interface RegisteredGroup extends MachineGroup {
+  readonly faults: readonly AnyFault[];
+  readonly hooks: FaultHooks;
+}
+
+const million = 1_000_000;
+const noDiskPolicy: DiskPolicy = {};
+
+/** Applies and records the faults of one run. */
+export class FaultInjector implements FaultWorld, NemesisHost {
+  /** The fault schedule so far. */
+  readonly record: Intervention[] = [];
+  /** See `RunInfo.faultDescriptions`. */
+  readonly descriptions = new Map<string, string>();
+  readonly faults = new FaultRegistry();
+  readonly groups = new Map<string, GroupView>();
+  readonly randomFaults: RandomFault[] = [];
+  readonly lanes: readonly Lane[];
+  readonly endpoints: readonly number[];
+  readonly network: VirtualNetwork;
+  readonly usualLinks: LinkParameters;
+  private readonly world: World;
+  private readonly services: RegisteredGroup[] = [];
+
+  constructor(world: World) {
+    this.world = world;
+    this.lanes = world.lanes;
+    this.endpoints = world.lanes.slice(1).map(({ id }) => id);
+    this.network = world.network;
+    this.usualLinks = world.links;
+  }
+
+  /** Adds a service. Throws UsageError if the kind of one of its faults is taken. */
+  register(group: MachineGroup, faults: readonly AnyFault[], hooks: FaultHooks): void {
+    this.faults.add({ kind: this.lanes[group.machines[0] ?? 0]?.service ?? group.name, faults });
+    this.services.push({ ...group, faults, hooks });
+    this.groups.set(group.name, hooks.groupView ?? this.defaultView(group));
+    for (const each of faults) {
+      if (each.draw === undefined) continue;
+      this.randomFaults.push({
+        group: group.name,
+        inject: (options) => {
+          const action = each.draw?.(hooks.faultContext, options) ?? null;
+          if (action !== null) this.apply(action);
+        },
+        heal: () => each.restores?.(hooks.faultContext).forEach((action) => this.apply(action)),
+      });
+    }
+  }
+
+  /** Creates a nemesis with the verbs of all services. Its `members` are this group's. */
+  createNemesis(groupName: string, streamLabel: string): Nemesis {
+    const group = this.groups.get(groupName);
+    if (group === undefined) throw new UsageError(`\`machines\` has no service called ${groupName}.`);
+    const nemesis = new Nemesis(this, group, this.world.random.fork(streamLabel));
+    for (const { name, hooks } of this.services) {
+      for (const [verb, method] of Object.entries(hooks.verbs?.(nemesis) ?? {})) {
+        if (verb in Nemesis.prototype)
+          throw new UsageError(`machines.${name}: the nemesis already has \`${verb}\`: rename that verb.`);
+        // Two groups of one service have the same verbs, and those of the nemesis' own group win.
+        if (name === groupName || !(verb in nemesis)) Object.assign(nemesis, { [verb]: method });
+      }
+    }
+    return nemesis;
+  }
+
+  // --- injecting
+
+  /** Applies and records a fault. Returns false if it is refused. Throws UsageError if it is invalid. */
+  apply(action: InterventionAction | AnyAction): boolean {
+    this.faults.checkAction(action, this.lanes, action.kind);
+    this.checkTargets(action, action.kind);
+    return this.perform(action, true);
+  }
+
+  /** Applies a fault that follows from the state of the world, and that a replay therefore derives again. */
+  applyUnrecorded(action: InterventionAction): boolean {
+    return this.perform(action, false);
+  }
+
+  /** Applies each fault at its time. Throws UsageError, and schedules nothing, if one is invalid. */
+  schedule(schedule: readonly Intervention[]): void {
+    this.faults.parseSchedule(schedule, this.lanes);
+    schedule.forEach((entry, i) => this.checkTargets(entry, `fault ${i + 1} (${entry.kind})`));
+    for (const { atNs, ...action } of schedule)
+      this.world.scheduleFault(atNs, () => this.perform(action, true));
+  }
+
+  /** Heals the network and the services' own faults. */
+  restore(): void {
+    const heal = (faults: readonly AnyFault[], context: unknown): void => {
+      for (const each of faults)
+        for (const action of each.restores?.(context) ?? []) this.perform(action, false);
+    };
+    heal(genericFaults, this);
+    for (const { faults, hooks } of this.services) heal(faults, hooks.faultContext);
+  }
+
+  /** Heals a machine's clock and disk. What the disk has lost stays lost. */
+  restoreMachine(member: number): void {
+    const machine = this.machine(member);
+    for (const each of genericFaults)
+      for (const action of each.restoresMachine?.(machine) ?? []) this.perform(action, false);
+  }
+
+  /** How far the clocks were ever from the world's, in parts per million; a million too slow once one stood still. */
+  get clocks(): { readonly fastestPpm: number; readonly slowestPpm: number } {
+    const drifts = this.record.map((each) => (each.kind === 'clockDrift' ? each.ppm : 0));
+    const froze = this.record.some(({ kind }) => kind === 'clockFreeze');
+    const slowestPpm = drifts.reduce((most, ppm) => Math.max(most, -ppm), 0);
+    return {
+      fastestPpm: drifts.reduce((most, ppm) => Math.max(most, ppm), 0),
+      slowestPpm: froze ? million : slowestPpm,
+    };
+  }
+
+  private perform(action: AnyAction, isRecorded: boolean): boolean {
+    const owner = this.ownerOf(action);
+    const rules =
+      owner?.faults.find(({ kind }) => kind === action.kind) ?? (this.faults.find(action) as AnyFault);
+    const context = owner === undefined ? this : owner.hooks.faultContext;
+    if (rules.permits?.(context, action) === false) return false;
+    const harm = rules.harms?.(context, action) ?? null;
+    if (harm !== null && this.diskPolicy(harm.members[0] ?? 0).damage?.(harm) === false) return false;
+    if (isRecorded) this.record.push({ atNs: this.nowNs, ...action } as Intervention);
+    const text = JSON.stringify(action);
+    if (owner !== undefined)
+      this.descriptions.set(text, rules.describe(action, (each) => this.world.nameOf(each)).message);
+    rules.apply(context, action, rules.isWord === true ? -1 : this.world.say('intervene', text));
+    return true;
+  }
+
+  private referencesOf(action: AnyAction): ReturnType<typeof referencesIn> {
+    return referencesIn(this.faults.find(action)?.fields ?? {}, action);
+  }
+
+  /** The service that applies this action. Undefined for a generic fault. */
+  private ownerOf(action: AnyAction): RegisteredGroup | undefined {
+    const owners = this.services.filter(({ faults }) => faults.some(({ kind }) => kind === action.kind));
+    if (owners.length < 2) return owners[0];
+    const member = this.referencesOf(action).find(({ target }) => target === 'member')?.number ?? 0;
+    return owners.find(({ machines }) => machines.includes(member)) ?? owners[0];
+  }
+
+  private hooksOf(machine: number): FaultHooks | undefined {
+    return this.services.find(({ machines }) => machines.includes(machine))?.hooks;
+  }
+
+  /** Checks what the lanes alone do not show. */
+  private checkTargets(action: AnyAction, subject: string): void {
+    const owner = this.ownerOf(action);
+    const selectsTypes = owner === undefined && 'only' in action && action.only !== undefined;
+    const reject = (problem: string): never => {
+      throw new UsageError(`${subject}: ${problem}`);
+    };
+    let policy: DiskPolicy | undefined;
+    for (const { target, number } of this.referencesOf(action)) {
+      const name = this.world.nameOf(number);
+      const isMachine = this.world.endpoints[number] instanceof VirtualMachine;
+      if (target === 'client' && owner?.isPrimary === false)
+        reject(`c${number} is not a client of ${owner.name}, which is not the scenario's \`primary\`.`);
+      if (target === 'member' && owner?.machines.includes(number) === false)
+        reject(`${name} is not a machine of ${owner.name}.`);
+      if (selectsTypes && isMachine && this.hooksOf(number)?.hasTypedMessages !== true)
+        reject(`\`only\` selects raft messages, and ${name} exchanges none: leave it out.`);
+      if (target !== 'machine') continue;
+      if (!isMachine) reject(notAMachine(name));
+      policy ??= this.diskPolicy(number);
+      if (policy !== this.diskPolicy(number))
+        reject(`${name} has a different disk policy: name machines of one service.`);
+    }
+  }
+
+  private defaultView({ members, machines }: MachineGroup): GroupView {
+    const statusOf = (number: number): NodeStatus | undefined => {
+      const machine = this.machine(number);
+      return machine instanceof ProcessMachine ? machine.host?.status : undefined;
+    };
+    const isMember = (number: number): boolean =>
+      members.includes(number) || this.machine(number).incarnation > 0;
+    const believesToLead = (number: number): boolean => statusOf(number)?.role === 'leader';
+    const epochOf = (number: number): number => statusOf(number)?.epoch ?? 0;
+    return {
+      get members() {
+        return machines.filter(isMember);
+      },
+      get spares() {
+        return machines.filter((number) => !isMember(number));
+      },
+      leader: () =>
+        machines
+          .filter((number) => believesToLead(number) && !this.machine(number).paused)
+          .sort((a, b) => epochOf(b) - epochOf(a) || a - b)[0] ?? 0,
+      believesToLead,
+      isLearner: (number) => statusOf(number)?.role === 'learner',
+    };
+  }
+
+  // --- what faults and the nemesis see of the world
+
+  get nowNs(): number {
+    return this.world.scheduler.nowNs;
+  }
+
+  machine(member: number): VirtualMachine {
+    const machine = this.world.endpoints[member];
+    if (machine instanceof VirtualMachine) return machine;
+    throw new UsageError(notAMachine(this.world.nameOf(member)));
+  }
+
+  resolve(name: string): readonly number[] {
+    return this.world.dns.resolve(name);
+  }
+
+  diskPolicy(member: number): DiskPolicy {
+    return this.hooksOf(member)?.diskPolicy ?? noDiskPolicy;
+  }
+
+  changeDisk(member: number, cause: number, change: (disk: VirtualDisk) => void): void {
+    const machine = this.machine(member);
+    // The rows that the disk writes now were caused by this, not by the machine's last input.
+    machine.cause = cause;
+    change(machine.disk);
+    this.diskPolicy(member).changed?.(member);
+  }
+
+  say(kind: 'note', text: string): void {
+    this.world.say(kind, text);
+  }
+
+  reached(goal: string): void {
+    this.world.reached(goal);
+  }
+
+  hasReached(goal: string): boolean {
+    return this.world.reachedGoals.has(goal);
+  }
+}
+
+function notAMachine(name: string): string {
+  return `${name} is a client without a process, disk or clock: use a network fault, or one of its service's client faults.`;
+}

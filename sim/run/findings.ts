@@ -1,0 +1,129 @@
+/** Turns what a user's invariant or check returns or throws into violations. The user's text is never changed. */
+import { UsageError } from '../base/input.ts';
+import { dataText } from '../checkers/linearizability/model.ts';
+import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
+import type { PropertyReport, ViolationContext } from '../trace/violation.ts';
+import { locate } from './location.ts';
+import type { LogRecord, Logs } from './logs.ts';
+import { discardPromise } from './process.ts';
+
+/**
+ * The result of an invariant or a check. `true`, null and nothing pass. `false` and a message fail, and so does
+ * throwing, as `expect` does. The `logs` of a message are shown as its evidence.
+ */
+export type Finding =
+  | void
+  | null
+  | boolean
+  | string
+  | StructuredMessage
+  | { readonly message: string; readonly logs?: readonly LogRecord[] }
+  | readonly Finding[];
+
+/** A violation without its property and time. */
+export interface Failure extends StructuredMessage, ViolationContext {}
+
+const evidenceMax = 6;
+
+/**
+ * Asserts that no value occurs twice. It throws, so it counts whether or not the check returns its result.
+ *
+ * @example
+ * check: ({ logs }) => unique(logs('charged'), 'invoice')
+ */
+export function unique(records: readonly LogRecord[], field: string): void;
+export function unique(values: readonly unknown[]): void;
+export function unique(items: readonly unknown[], field?: string): void {
+  const seen = new Map<string, unknown>();
+  for (const item of items) {
+    const value: unknown = field === undefined ? item : (item as LogRecord)[field];
+    if (value === undefined)
+      throw new Error(
+        field === undefined
+          ? 'unique() was given undefined'
+          : `unique(): ${dataText(item)} has no field "${field}"`,
+      );
+    if (typeof value === 'object' && value !== null && 'atMs' in value && 'machine' in value)
+      throw new Error(
+        "unique() was given whole log records, which all differ: name a field, as in unique(records, 'id')",
+      );
+    const key = JSON.stringify(value);
+    if (seen.has(key)) {
+      const finding = msg('scenario/duplicate', '{field} {value} came twice', {
+        field: field ?? 'value',
+        value: key,
+      });
+      throw Object.assign(new Error(finding.message), {
+        finding: { ...finding, logs: [seen.get(key), item] },
+      });
+    }
+    seen.set(key, item);
+  }
+}
+
+/** Calls a user's function. It may also return the reports of checkers that have properties of their own. */
+export function evaluate(
+  call: () => unknown,
+  logs: Logs,
+): { failures: Failure[]; reports: PropertyReport[] } {
+  let results: unknown[];
+  let context: ViolationContext = {};
+  try {
+    results = [call()].flat(Infinity);
+  } catch (error) {
+    if (error instanceof UsageError) throw error;
+    // Not `instanceof Error`: a test runner may throw from another realm.
+    const { finding, message, stack } = Object(error) as Partial<Error> & { readonly finding?: Finding };
+    results = [finding ?? message ?? dataText(error)];
+    context = locate(stack);
+  }
+  const failures = results.flatMap((result) => (isReport(result) ? [] : (failureOf(result, logs) ?? [])));
+  return {
+    failures: failures.map((failure) => ({ ...failure, ...context })),
+    reports: results.filter(isReport),
+  };
+}
+
+function isReport(result: unknown): result is PropertyReport {
+  if (!isPlainObject(result)) return false;
+  const { id, violations } = result as Partial<PropertyReport>;
+  return (
+    typeof id === 'string' &&
+    Array.isArray(violations) &&
+    violations.every((each) => typeof each?.messageId === 'string')
+  );
+}
+
+function isPlainObject(value: unknown): value is object {
+  return (
+    typeof value === 'object' &&
+    value !== null &&
+    Object.getPrototypeOf(Object.getPrototypeOf(value) ?? value) === null
+  );
+}
+
+function failureOf(result: unknown, logs: Logs): Failure | null {
+  if (result === undefined || result === null || result === true) return null;
+  if (typeof result === 'string') return verbatim(result);
+  if (result instanceof Error) return { ...verbatim(result.message), ...locate(result.stack) };
+  if (discardPromise(result))
+    return msg('scenario/returned-promise', 'it returned a Promise: it must be synchronous');
+  // A passing `expect` returns an instance of its own class.
+  if (typeof result === 'object' && !isPlainObject(result) && !(Symbol.iterator in result)) return null;
+  const {
+    message,
+    messageId,
+    fields,
+    logs: records = [],
+  } = result as Partial<StructuredMessage & { logs: LogRecord[] }>;
+  if (typeof message !== 'string')
+    return msg('scenario/returned', 'it returned {value}', { value: dataText(result) });
+  const lines = records.slice(0, evidenceMax).flatMap((record) => logs.lineOf(record) ?? []);
+  return {
+    ...(messageId === undefined || fields === undefined ? verbatim(message) : { messageId, fields, message }),
+    evidence: lines.map(({ event }) => event),
+    details: lines.map(({ atNs, machine, text }) =>
+      msg('scenario/log-line', 'at {atNs}  {machine}: {text}', { atNs, machine, text }),
+    ),
+  };
+}

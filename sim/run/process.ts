@@ -1,0 +1,358 @@
+/**
+ * Runtimes and processes. A runtime executes one kind of code. It translates between that code and a
+ * `ProcessHost`, which is the process's view of its machine, and it has no fault model of its own:
+ *
+ *     power loss, SIGKILL   the host ends, and none of its callbacks runs again
+ *     pause                 its callbacks wait, in order
+ *     clock faults          `nowNs`, `wallNs` and timers follow the machine's clock
+ *     disk, network         the calls behave as the machine's disk and links do
+ *
+ * No virtual time passes inside a callback.
+ */
+import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
+import type { DiskErrorCode, LogLevel, Token } from '../../core/ports.ts';
+import { UsageError } from '../base/input.ts';
+import { dataText } from '../checkers/linearizability/model.ts';
+import { Kind, logLevelNames, roleNames } from '../trace/kinds.ts';
+import { msg, verbatim } from '../base/message.ts';
+import type { Property } from '../trace/violation.ts';
+import { FileSystem } from '../world/disk/filesystem.ts';
+import type { RandomStream } from '../world/random.ts';
+import { TcpSockets } from '../world/tcp.ts';
+import { copyData, ProgramError, sendMessage } from './datagrams.ts';
+import { locate, userFrames } from './location.ts';
+import { VirtualMachine } from './machine.ts';
+import { tcpOf } from './tcp_bridge.ts';
+import { type World, WorldEvent } from './world.ts';
+
+/**
+ * Executes one kind of code as a process.
+ *
+ * @example
+ * const ticker: Runtime = {
+ *   name: 'ticker',
+ *   start(host) {
+ *     host.setTimer(1e9, () => host.log('tick'));
+ *     return {};
+ *   },
+ * };
+ */
+export interface Runtime<Running extends Process = Process> {
+  readonly name: string;
+  /** Starts a process. It is called at every boot, and nothing but the disk may carry state between calls. */
+  start(host: ProcessHost): Running;
+}
+
+/** What the world calls on a running process. */
+export interface Process {
+  /** A datagram from the machine `from`. It may be late, duplicated or out of order. */
+  onMessage?(message: unknown, from: number): unknown;
+  /** A workload's `client.ask`. Only the first call of `respond` counts. Without this method it is refused. */
+  onRequest?(request: unknown, respond: (response: unknown) => void, client: number): unknown;
+  /** SIGTERM. The process ends itself with `host.exit`. Without this method it ends at once. */
+  onTerminate?(): void;
+}
+
+/** A process's role in its cluster, for the timeline and the nemesis. */
+export interface NodeStatus {
+  /** `leader` is the node that serves writes. */
+  readonly role: 'follower' | 'candidate' | 'leader' | 'learner';
+  /** A number that grows with each change of leader: a term, an epoch or a view. */
+  readonly epoch?: number;
+  /** The node that it follows, or 0. */
+  readonly leader?: number;
+  /** Any other state, such as `3 keys locked`. It is logged whenever it changes. */
+  readonly words?: string;
+}
+
+/** Whether a process that exited by itself is restarted, one second later. */
+export type RestartPolicy = 'on-failure' | 'always' | 'never';
+
+/** Violated by a process that fails. */
+export const noFailure: Property = {
+  id: 'process/no-failure',
+  guarantee: 'No process throws an uncaught error, exits with an error without a fault, or ignores SIGTERM.',
+};
+
+/** Violated by a process that needs what its runtime lacks. Then the run's other results mean little. */
+export const fullySimulated: Property = {
+  id: 'process/fully-simulated',
+  guarantee:
+    'Processes use only simulated APIs, and call only addresses that a machine of the run listens on.',
+};
+
+/** Counts this thread's callbacks. A watchdog that keeps finding the same one open has found an endless loop. */
+export const callbackCounts = { begun: 0, ended: 0, waiting: 0 };
+
+/** Runs `wait`, which blocks on another thread or process and has its own time limit. It is no endless loop. */
+export function withoutWatchdog<Result>(wait: () => Result): Result {
+  callbackCounts.waiting++;
+  try {
+    return wait();
+  } finally {
+    callbackCounts.waiting--;
+  }
+}
+
+/** The scenario's own code threw `cause`. Inside a process that fails the process. Elsewhere it aborts the run. */
+export class ScenarioCodeError extends UsageError {}
+
+/** More timers than this without any time passing are an endless loop. */
+const timersAtOnceMax = 100_000;
+const framesShown = 4;
+const initialStatus: NodeStatus = { role: 'follower' };
+
+/** One process's access to its machine, from its start to its end. */
+export class ProcessHost {
+  readonly world: World;
+  readonly machine: VirtualMachine;
+  /** The machine's host name. */
+  readonly name: string;
+  /** Its sockets. Resolve host names with `world.dns`. */
+  readonly tcp: TcpSockets;
+  /** Its view of the machine's files. */
+  readonly files: FileSystem;
+  status = initialStatus;
+  hasEnded = false;
+  private readonly onExit: (code: number) => void;
+  private timersAtOnce = { atNs: 0, count: 0 };
+
+  /** Runtimes are given a host. A service creates one only to run a second process on a machine. */
+  constructor(world: World, machine: VirtualMachine, onExit: (code: number) => void) {
+    this.world = world;
+    this.machine = machine;
+    this.name = world.nameOf(machine.number);
+    this.onExit = onExit;
+    this.onEnd(() => (this.hasEnded = true));
+    this.tcp = new TcpSockets(tcpOf(world), this);
+    this.files = new FileSystem(this);
+  }
+
+  /** The machine's random stream. It continues across restarts. */
+  get random(): RandomStream {
+    return this.machine.programRandom;
+  }
+
+  /** Monotonic time on the machine's clock. */
+  nowNs(): number {
+    return this.machine.clock.nowNs();
+  }
+
+  /** Nanoseconds since 1970 on the machine's clock. It can jump. */
+  wallNs(): bigint {
+    return this.machine.clock.wallNs();
+  }
+
+  /** Calls back after a delay on the machine's clock. */
+  setTimer(delayNs: number, callback: () => unknown): void {
+    const { nowNs } = this.world.scheduler;
+    if (this.timersAtOnce.atNs !== nowNs) this.timersAtOnce = { atNs: nowNs, count: 0 };
+    if (delayNs < 1 && ++this.timersAtOnce.count > timersAtOnceMax)
+      throw new ProgramError('one timer follows another, and no time passes');
+    this.machine.clock.armTimer(
+      this.token(() => callback()),
+      Math.round(delayNs),
+    );
+  }
+
+  /** Calls back in an event of its own, after a delay in true time. */
+  post(callback: () => unknown, delayNs = 0, cause = this.machine.cause): void {
+    const { scheduler } = this.world;
+    const task = (): void => this.enter(cause, callback);
+    scheduler.schedule(scheduler.nowNs + delayNs, WorldEvent.machineTask, this.machine.number, 0, 0, task);
+  }
+
+  /** Returns a token for `machine.disk.sync`, which then calls back with null or the error. */
+  token(callback: (error: DiskErrorCode | null) => unknown): Token {
+    return this.machine.registerCallback((error, cause) => this.enter(cause, () => callback(error)));
+  }
+
+  /** Sends a copy of plain data as a datagram to a machine, given by number or host name. */
+  send(to: number | string, message: unknown, description?: string): void {
+    const { world, machine } = this;
+    const [target = 0, ...others] = typeof to === 'string' ? world.dns.resolve(to) : [to];
+    const receiver = world.endpoints[target];
+    if (!(receiver instanceof ProcessMachine) || others.length > 0)
+      throw new ProgramError(`send: ${to} is not one machine that receives datagrams`);
+    const payload = copyData(message);
+    sendMessage(world, machine, receiver, payload, description, (event) => {
+      // A copy for each delivery, because the same datagram may arrive twice.
+      receiver.host?.enter(
+        event,
+        () => receiver.process?.onMessage?.(copyData(payload), machine.number),
+        'onMessage',
+      );
+    });
+  }
+
+  /** Logs a line, which properties can read with `logs()`. `fields` is the JSON of a logged object. */
+  log(
+    text: string,
+    { level = 'info', fields }: { readonly level?: LogLevel; readonly fields?: string | undefined } = {},
+  ): void {
+    const { trace, logs } = this.world;
+    const { number, cause } = this.machine;
+    const event = trace.add(Kind.log, number, cause, logLevelNames.indexOf(level), trace.string(text));
+    logs.add({ machine: this.name, atNs: trace.nowNs, event, text, fields });
+  }
+
+  /** Sets the role that the timeline shows and that `nemesis.leader()` goes by. `leader` is a machine number. */
+  setStatus(status: NodeStatus): void {
+    const role = roleNames.indexOf(status.role);
+    if (role < 0)
+      throw new ProgramError(
+        `expected a role of ${roleNames.join(', ')}, got ${String(status.role as unknown)}`,
+      );
+    const { machine, status: before, world } = this;
+    if (status.role === 'leader' && before.role !== 'leader') world.counts.elections++;
+    this.status = { ...status };
+    if (
+      before === initialStatus ||
+      status.role !== before.role ||
+      status.epoch !== before.epoch ||
+      status.leader !== before.leader
+    )
+      world.trace.add(Kind.role, machine.number, machine.cause, role, status.epoch ?? 0, status.leader ?? 0);
+    if (status.words !== undefined && status.words !== before.words) this.log(status.words);
+  }
+
+  /** Ends the process. */
+  exit(code: number): void {
+    if (!this.hasEnded) this.onExit(code);
+  }
+
+  /** Calls back once when the process ends, for any reason. */
+  onEnd(callback: (lostPower: boolean) => void): void {
+    this.machine.endListeners.push(callback);
+  }
+
+  /** Reports an uncaught error as a violation, with the user's line. */
+  reportUncaught({ name, message, stack }: Pick<Error, 'name' | 'message' | 'stack'>): void {
+    const { cause } = this.machine;
+    this.world.report(
+      noFailure,
+      msg('process/uncaught-error', '{machine} threw {name}: {text}', {
+        machine: this.name,
+        name,
+        text: message,
+      }),
+      {
+        ...locate(stack),
+        details: userFrames(stack).slice(0, framesShown).map(verbatim),
+        evidence: cause < 0 ? [] : [cause],
+      },
+    );
+  }
+
+  /**
+   * Runs the process's code now, as a consequence of the trace event `cause`. If it throws, the process fails. A
+   * UsageError aborts the run instead.
+   */
+  enter(cause: number, callback: () => unknown, name = 'a callback'): void {
+    if (this.hasEnded) return;
+    this.machine.cause = cause;
+    callbackCounts.begun++;
+    try {
+      if (discardPromise(callback()))
+        throw new ProgramError(name + ' returned a Promise: it must be synchronous');
+    } catch (thrown) {
+      const error = thrown instanceof ScenarioCodeError ? thrown.cause : thrown;
+      if (error instanceof UsageError) throw error;
+      this.reportUncaught(error instanceof Error ? error : { name: typeof error, message: dataText(error) });
+      this.exit(1);
+    } finally {
+      callbackCounts.ended++;
+    }
+  }
+}
+
+/** Returns whether the value is a Promise, and silences its rejection, which would end the whole command. */
+export function discardPromise(value: unknown): boolean {
+  const promise = value as { then?: (done: undefined, failed: () => void) => void } | null | undefined;
+  if (typeof promise?.then !== 'function') return false;
+  promise.then(undefined, () => undefined);
+  return true;
+}
+
+/** A machine that runs one process of a runtime, and restarts it according to a policy. */
+export class ProcessMachine<Running extends Process = Process> extends VirtualMachine {
+  /** Null while the machine is down. */
+  host: ProcessHost | null = null;
+  /** Null while the machine is down, and until `Runtime.start` returns. */
+  process: Running | null = null;
+  private readonly runtime: Runtime<Running>;
+  private readonly restart: RestartPolicy;
+
+  constructor(
+    world: World,
+    number: number,
+    runtime: Runtime<Running>,
+    restart: RestartPolicy = 'on-failure',
+  ) {
+    super(world, number, null);
+    this.runtime = runtime;
+    this.restart = restart;
+    world.declare(noFailure);
+  }
+
+  get isUp(): boolean {
+    return this.host !== null;
+  }
+
+  /** During a boot, `pause` delays the start until `resume`, and `stop` and `kill` cancel it. */
+  override get acceptsSignals(): boolean {
+    return this.isUp || this.booting;
+  }
+
+  boot(incarnation: number): void {
+    if (incarnation !== this.incarnation) return;
+    // A stalled disk cannot be read, so the machine keeps trying.
+    if (this.disk.stalled) return this.scheduleBoot();
+    this.booting = false;
+    this.isFinished = false;
+    const host = new ProcessHost(this.sharedWorld, this, (code) => this.exited(code));
+    this.host = host;
+    host.enter(
+      this.sharedWorld.trace.add(Kind.boot, this.number, -1, incarnation),
+      () => {
+        const process = this.runtime.start(host);
+        if (!host.hasEnded) this.process = process;
+        return process;
+      },
+      'start',
+    );
+  }
+
+  terminate(cause: number): void {
+    const { host, process } = this;
+    this.isTerminating = true;
+    this.cause = cause;
+    if (process?.onTerminate === undefined) return this.exited(0);
+    if (this.paused) this.resume(cause);
+    host?.post(() => process.onTerminate?.());
+  }
+
+  /** Ends the process for good, without an event in the trace. */
+  shutDown(): void {
+    this.end();
+    this.isFinished = true;
+  }
+
+  private exited(code: number): void {
+    const { sharedWorld: world, isTerminating, number } = this;
+    const { trace } = world;
+    this.end();
+    world.exits.push({ machine: world.nameOf(number), atMs: trace.nowNs / nsPerMs, code });
+    if (code === 0) trace.add(Kind.stopped, number, this.cause);
+    else trace.add(Kind.failed, number, this.cause, trace.string(`exit code ${code}`));
+    // After SIGTERM it is the nemesis, or the recovery phase, that restarts it.
+    if (isTerminating) return;
+    this.isFinished = this.restart === 'never' || (this.restart === 'on-failure' && code === 0);
+    if (!this.isFinished) this.scheduleBoot(nsPerSecond);
+  }
+
+  protected forget(): void {
+    this.host = null;
+    this.process = null;
+  }
+}

@@ -1,0 +1,180 @@
+/**
+ * Services: ready-made groups of machines. A `Service` is an immutable description that scenarios share. For each
+ * run it creates a `ServiceInstance`, whose optional methods the runner calls in the order of the phases.
+ */
+import * as z from 'zod';
+import { syncFunction } from '../base/input.ts';
+import type { AnyFault } from '../faults/fault.ts';
+import type { Nemesis } from '../faults/nemesis.ts';
+import type {
+  ClientLoad,
+  DiskDamage,
+  Knobs,
+  RunInfo,
+  RunOptions,
+  RunSummary,
+  ScenarioSource,
+} from '../trace/run_info.ts';
+import type { CheckResult, Property, Violation } from '../trace/violation.ts';
+import type { DiskImage } from '../world/disk/image.ts';
+import type { CallRules, Script } from '../world/script.ts';
+import type { ClientPool } from './clients.ts';
+import type { FaultHooks, FaultInjector } from './fault_injector.ts';
+import type { Finding } from './findings.ts';
+import type { Process, ProcessMachine, RestartPolicy, Runtime } from './process.ts';
+import type { MachineGroup, World } from './world.ts';
+
+/**
+ * A value of a scenario's `machines`. `State` is what properties read as `services.NAME`, `Client` is the type of
+ * its own workload clients, and `Verbs` are the methods that it adds to the nemesis.
+ *
+ * @example
+ * const tickers: Service = {
+ *   kind: 'ticker',
+ *   members: 3,
+ *   create: ({ spawn }) => ({ state: spawn(ticker) }),
+ * };
+ */
+export interface Service<State = unknown, Client = never, Verbs = unknown> {
+  /** What it is, such as `etcd`. */
+  readonly kind: string;
+  /** The number of machines that boot. They are called `NAME-1`, `NAME-2`, ..., or `NAME` if there is one. */
+  readonly members: number;
+  /** Allows `--members`, down to this number, and allows the shrinker to remove machines. */
+  readonly membersMin?: number;
+  /** Further machines, which only the nemesis starts (default 0). */
+  readonly spares?: number;
+  /** Calls the machines `PREFIX1`, `PREFIX2`, ... The default names remain as aliases. */
+  readonly namePrefix?: string;
+  /** Its machines must have the numbers from 1, and they boot first. A scenario can have one such service. */
+  readonly numberedFirst?: boolean;
+  /** Its machines have roles such as leader and follower, which the viewer draws. */
+  readonly hasRoles?: boolean;
+  /** If it boots last, the workload and the faults start without waiting for it to be ready. */
+  readonly faultsDuringBoot?: boolean;
+  /** The time that it needs to settle after the workload has ended (default 5,000). */
+  readonly recoveryMs?: number;
+  /** Its own faults. They are recorded, replayed and shrunk like the generic ones. */
+  readonly faults?: readonly AnyFault[];
+  /** The ids of the bugs that can be injected into it. */
+  readonly bugs?: readonly string[];
+  /** Checks the calls that a user's workload makes on its own clients. */
+  readonly clientRules?: CallRules;
+  /** The options that it was made from, for deriving a variant. The runner ignores them. */
+  readonly options?: unknown;
+  /** Creates the machines of one run, usually with `context.spawn`. */
+  create(context: ServiceContext): ServiceInstance<State, Client, Verbs>;
+}
+
+/** A service of any type. */
+export type AnyService = Service<unknown, unknown>;
+
+/** What a run depends on besides its scenario and its faults. Absent values are the scenario's. */
+export interface RunParameters {
+  readonly seed: string;
+  /** The size of the primary service. */
+  readonly members?: number;
+  readonly clients?: number;
+  readonly durationMs?: number;
+  /** The bugs to inject. */
+  readonly bugs?: readonly string[];
+  /** Knob settings to use instead of drawing them. */
+  readonly knobs?: Knobs;
+  /** The disks that the first machines start on. */
+  readonly imported?: readonly DiskImage[];
+  /** The part of the workload that a shrunk run keeps. */
+  readonly load?: readonly ClientLoad[];
+  /** The scenario's file. It is only recorded. */
+  readonly source?: ScenarioSource;
+}
+
+/** What a service gets to create its machines. */
+export interface ServiceContext extends MachineGroup {
+  readonly world: World;
+  /** The string from which all random streams of the run derive. */
+  readonly worldSeed: string;
+  readonly parameters: RunParameters;
+  readonly injector: FaultInjector;
+  /** Creates all machines of the group, each running one process. The default policy is `on-failure`. */
+  readonly spawn: <Running extends Process>(
+    runtime: Runtime<Running>,
+    restart?: RestartPolicy,
+  ) => ProcessMachine<Running>[];
+}
+
+/** A safety property that is checked after every event. */
+export interface Invariant extends Property {
+  check(): Finding;
+}
+
+/** The results of some checks. */
+export interface CheckReport {
+  readonly checks: readonly CheckResult[];
+  readonly violations: readonly Violation[];
+  /** Violations of properties that are not guaranteed under the faults of this run. */
+  readonly expected?: readonly Violation[];
+  readonly linearizations?: RunInfo['linearizations'];
+}
+
+/** A service in one run. */
+export interface ServiceInstance<State = unknown, Client = never, Verbs = unknown> extends FaultHooks<Verbs> {
+  /** What properties and checks read as `services.NAME`. */
+  readonly state?: State;
+  readonly invariants?: readonly Invariant[];
+  /** Its own workload clients. They are used if it is the primary service. */
+  readonly clients?: ClientPool<Client>;
+  /** What a replay needs in order to get the same instance, such as the knobs that it drew. */
+  readonly recordedOptions?: Pick<RunOptions, 'knobs' | 'imported'>;
+
+  /** Boot phase: the next service boots once this returns true (default: once all members have started). */
+  isReady?(): boolean;
+  /** Setup phase: runs once it is ready, before the next service boots. The script can sleep and wait. */
+  setup?(): Script;
+  /** Fault phase: starts faults besides the scenario's, each drawn from a labelled stream. Not called in a replay. */
+  startFaults?(createNemesis: (stream: string) => Nemesis & Verbs): void;
+  /** Recovery phase: runs while the last faults are still active. It may call `world.run`. */
+  beforeHealing?(workloadContinues: boolean): void;
+  /** Recovery phase: replaces the default, which restores, resumes and restarts each of its machines. */
+  heal?(): void;
+  /** Final reads, once everything has settled. It may call `world.run`. */
+  finalReads?(): void;
+  /** Checks what clients observed. These violations are listed first, because they show the effect of a bug. */
+  checkHistory?(): CheckReport;
+  /** Reports its other properties. It can be called at any time. */
+  report?(): CheckReport;
+  /** What disk faults did to its replicas. Beyond what it tolerates, the scenario's `check` need not hold. */
+  damage?(): Omit<DiskDamage, 'expected'> | null;
+  /** Adds what it counts itself to the run's summary. */
+  summarize?(summary: RunSummary): RunSummary;
+  /** Saves memory by sharing records with a run of the same request that is further along. */
+  shareWith?(further: World): void;
+  /** Releases what it holds outside the world. It is called even if the run throws. */
+  dispose?(): void;
+}
+
+/** Validates what `create` returns. A misspelt hook would otherwise never be called, and the run would pass. */
+export const instanceSchema: z.ZodType = z
+  .strictObject({
+    invariants: z.array(z.strictObject({ id: z.string(), guarantee: z.string(), check: syncFunction })),
+    hasTypedMessages: z.boolean(),
+    state: z.unknown(),
+    faultContext: z.unknown(),
+    clients: z.object({}),
+    recordedOptions: z.object({}),
+    groupView: z.object({}),
+    diskPolicy: z.object({}),
+    verbs: syncFunction,
+    isReady: syncFunction,
+    setup: syncFunction,
+    startFaults: syncFunction,
+    beforeHealing: syncFunction,
+    heal: syncFunction,
+    finalReads: syncFunction,
+    checkHistory: syncFunction,
+    report: syncFunction,
+    damage: syncFunction,
+    summarize: syncFunction,
+    shareWith: syncFunction,
+    dispose: syncFunction,
+  } satisfies Record<keyof ServiceInstance, z.ZodType>)
+  .partial();

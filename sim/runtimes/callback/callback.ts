@@ -1,0 +1,197 @@
+/**
+ * The `callback` runtime, for protocols written as synchronous state machines. A program is a function that is
+ * called at every boot and returns its handlers.
+ *
+ * What takes time (a message, a timer, a sync) calls back later. A crash loses the program's memory, its timers
+ * and its unfinished syncs. A program must get time, randomness and files from its `Machine` only.
+ */
+import * as z from 'zod';
+import { membersMax, nsPerMs } from '../../../core/limits.ts';
+import { checkInput, syncFunction, UsageError, wholeNumber } from '../../base/input.ts';
+import { nearName } from '../../base/near_name.ts';
+import { ProgramError } from '../../run/datagrams.ts';
+import {
+  discardPromise,
+  type NodeStatus,
+  type Process,
+  type ProcessHost,
+  type Runtime,
+} from '../../run/process.ts';
+import type { Service } from '../../run/service.ts';
+import type { RandomStream } from '../../world/random.ts';
+import { type Files, filesOn } from './files.ts';
+
+/** The handlers of one machine, from one boot to the next. Messages are copied, as if they crossed a wire. */
+export interface Program {
+  /** A message may be late, duplicated, reordered or lost. `from` is 0 if `sender` is outside this group. */
+  onMessage?(message: unknown, from: number, sender: string): void;
+  /** A workload's `client.ask`. `respond` may be called at once, later or never. A model sees undefined as null. */
+  onRequest?(request: unknown, respond: (response: unknown) => void, client: number): void;
+}
+
+/** A machine, as its program sees it. */
+export interface Machine {
+  /** Its number in the group, from 1. */
+  readonly number: number;
+  /** The numbers of all machines that run this program. */
+  readonly members: readonly number[];
+  readonly random: RandomStream;
+  readonly disk: Files;
+  /** Monotonic time on the machine's clock, which can drift or freeze. */
+  readonly nowMs: () => number;
+  /** Milliseconds since 1970. It can jump. */
+  readonly wallMs: () => number;
+  /** Calls back after this many milliseconds on the machine's clock. */
+  readonly after: (ms: number, then: () => void) => void;
+  /** Sends plain data to another member, or to any machine by name. */
+  readonly send: (to: number | string, message: unknown) => void;
+  /** Logs a line. Properties read it, with its fields, through `logs()`. */
+  readonly log: (text: string, fields?: object) => void;
+  /** Sets the role that the timeline shows. */
+  readonly show: (status: NodeStatus) => void;
+}
+
+/** One machine's state, as properties read it in `services.NAME`. */
+export interface NodeState<Running extends Program = Program> {
+  readonly number: number;
+  readonly isUp: boolean;
+  /** What the program returned at its last boot. Null while the machine is down. */
+  readonly program: Running | null;
+  readonly status: NodeStatus;
+}
+
+/** Options of `callback`. */
+export interface CallbackOptions {
+  /** The number of machines (default 3). */
+  readonly count?: number;
+  /** The smallest `--members` that makes sense (default 1). */
+  readonly countMin?: number;
+  /** Calls the machines `PREFIX1`, `PREFIX2`, ... instead of `NAME-1`, `NAME-2`, ... */
+  readonly namePrefix?: string;
+  /** Describes a message on the timeline, which otherwise shows its `type`. */
+  describe?(this: void, message: unknown): string;
+}
+
+/** A group of machines that run one program. */
+export type CallbackService<Running extends Program = Program> = Service<readonly NodeState<Running>[]>;
+
+const optionsSchema = z
+  .strictObject({
+    count: wholeNumber(1, membersMax),
+    countMin: wholeNumber(1, membersMax),
+    namePrefix: z.string().min(1),
+    describe: syncFunction,
+  })
+  .partial();
+
+/**
+ * Runs a synchronous program on several machines. Throws UsageError for an invalid option.
+ *
+ * @example
+ * machines: { echo: callback(() => ({ onRequest: (request, respond) => respond(request) }), { count: 3 }) }
+ */
+export function callback<Running extends Program>(
+  program: (machine: Machine) => Running & Program,
+  options: CallbackOptions = {},
+): CallbackService<Running> {
+  checkInput(z.object({ program: syncFunction }), { program }, 'callback()');
+  const { count = 3, countMin = 1, namePrefix } = checkInput(optionsSchema, options, 'callback()');
+  return {
+    kind: 'callback',
+    members: count,
+    membersMin: countMin,
+    ...(namePrefix !== undefined && { namePrefix }),
+    hasRoles: true,
+    faultsDuringBoot: true,
+    create({ spawn, members }) {
+      const machines = spawn(callbackRuntime(program, members, options));
+      return {
+        get state() {
+          return machines.map(({ isUp, process }, i) => ({
+            number: i + 1,
+            isUp,
+            program: process?.program ?? null,
+            status: process?.status() ?? initialStatus,
+          }));
+        },
+      };
+    },
+  };
+}
+
+const initialStatus: NodeStatus = { role: 'follower' };
+
+interface CallbackProcess<Running> extends Process {
+  readonly program: Running;
+  status(): NodeStatus;
+}
+
+/** Programs number their group from 1. `group` has the corresponding machine numbers of the world. */
+function callbackRuntime<Running extends Program>(
+  start: (machine: Machine) => Running,
+  group: readonly number[],
+  { describe }: CallbackOptions,
+): Runtime<CallbackProcess<Running>> {
+  const members = group.map((_, i) => i + 1);
+  const peer = (host: ProcessHost, to: number): number => {
+    const number = group[to - 1];
+    if (number !== undefined && number !== host.machine.number) return number;
+    const others = members.filter((member) => group[member - 1] !== host.machine.number).join(', ');
+    throw new ProgramError(
+      `send: ${host.name} sends to ${number === undefined ? to : 'itself'}; the others are ${others}`,
+    );
+  };
+  return {
+    name: 'callback',
+    start(host) {
+      let status = initialStatus;
+      const program = start({
+        number: group.indexOf(host.machine.number) + 1,
+        members,
+        random: host.random,
+        disk: filesOn(host.machine.disk, (then) => host.token(then)),
+        nowMs: () => host.nowNs() / nsPerMs,
+        wallMs: () => Number(host.wallNs() / BigInt(nsPerMs)),
+        after(ms, then) {
+          if (!Number.isFinite(ms) || ms < 0)
+            throw new ProgramError(`after: expected milliseconds from 0 on, got ${String(ms)}`);
+          host.setTimer(ms * nsPerMs, then);
+        },
+        send: (to, message) =>
+          host.send(typeof to === 'string' ? to : peer(host, to), message, describe?.(message)),
+        log: (text, fields) => {
+          const json = fields && JSON.stringify(fields);
+          host.log(json === undefined ? text : `${text} ${json}`, { fields: json });
+        },
+        show(shown) {
+          status = { ...shown };
+          host.setStatus(
+            shown.leader === undefined ? shown : { ...shown, leader: group[shown.leader - 1] ?? 0 },
+          );
+        },
+      });
+      if (typeof program !== 'object' || program === null || discardPromise(program))
+        throw new ProgramError(
+          `expected the program to return an object of handlers, got ${String(program as unknown)}`,
+        );
+      checkHandlerNames(program);
+      return {
+        program,
+        status: () => status,
+        onMessage: (message, from) =>
+          program.onMessage?.(message, group.indexOf(from) + 1, host.world.nameOf(from)),
+        ...(program.onRequest !== undefined && { onRequest: program.onRequest.bind(program) }),
+      };
+    },
+  };
+}
+
+/** A program may have any other members, so only what looks like a missing handler is rejected. */
+function checkHandlerNames(program: Program): void {
+  const missing = ['onMessage', 'onRequest'].filter((name) => !(name in program));
+  for (const name of Object.keys(program).filter((key) => /^on.{5}/.test(key))) {
+    const meant = nearName(name, missing);
+    if (meant !== undefined)
+      throw new UsageError(`callback(): unknown handler \`${name}\`. Did you mean ${meant}?`);
+  }
+}

@@ -1,0 +1,119 @@
+/**
+ * The `node` runtime, for unmodified Node programs. The world stays in the caller's thread, and a worker thread
+ * executes the programs' code (protocol.ts).
+ *
+ *     the world's thread   node, supervisor, system_calls, remote_process, session
+ *     the worker           thread, process, modules, time, chance, sockets, connection, fs, calls
+ */
+import { existsSync, realpathSync } from 'node:fs';
+import { dirname, posix, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import * as z from 'zod';
+import { machinesMax } from '../../../core/limits.ts';
+import { checkInput, UsageError, wholeNumber } from '../../base/input.ts';
+import { userFrames } from '../../run/location.ts';
+import { fullySimulated, ProcessHost, type RestartPolicy } from '../../run/process.ts';
+import type { AnyService, Service } from '../../run/service.ts';
+import { sessionOf } from './session.ts';
+import { NodeRuntime } from './supervisor.ts';
+
+/** Options of `node`. */
+export interface NodeOptions {
+  /** The number of machines (default 1). Several are called `NAME-1`, `NAME-2`, ..., and `NAME` resolves to all. */
+  readonly count?: number;
+  /** All of `process.env`, besides HOSTNAME and HOME. */
+  readonly env?: Readonly<Record<string, string>>;
+  /** The command-line arguments. */
+  readonly args?: readonly string[];
+  /** The initial contents of each disk, by path. A relative path starts at /app, the program's project. */
+  readonly files?: Readonly<Record<string, string>>;
+  /** Whether a process that exits by itself is restarted (default `on-failure`). */
+  readonly restart?: RestartPolicy;
+  /** Allows uncaught errors and error exits, for programs that rely on being restarted (default false). */
+  readonly mayFail?: boolean;
+  /** Each `host` or `host:port` that the program may call although nothing ever listens there. */
+  readonly absent?: readonly string[];
+}
+
+/** A group of machines that run one Node program. */
+export interface NodeService extends Service<undefined> {
+  readonly kind: 'node';
+  /** `program` is the real path of the entry module. */
+  readonly options: NodeOptions & { readonly program: string };
+}
+
+const strings = z.array(z.string());
+const stringsByName = z.record(z.string(), z.string());
+const optionsSchema = z
+  .strictObject({
+    count: wholeNumber(1, machinesMax),
+    env: stringsByName,
+    args: strings,
+    files: stringsByName,
+    restart: z.enum(['on-failure', 'always', 'never']),
+    mayFail: z.boolean(),
+    absent: strings,
+  })
+  .partial();
+
+/**
+ * Runs a Node program: TypeScript or JavaScript, ESM or CommonJS. The path is relative to the calling file, or
+ * else to the working directory. Throws UsageError if the file does not exist or an option is invalid.
+ *
+ * @example
+ * machines: { worker: node('./worker.ts', { count: 3, env: { ETCD: 'etcd:2379' } }) }
+ */
+export function node(program: string, options: NodeOptions = {}): NodeService {
+  checkInput(z.object({ program: z.string().min(1) }), { program }, 'node()');
+  const {
+    count = 1,
+    args = [],
+    env = {},
+    files = {},
+    restart,
+    mayFail = false,
+    absent = [],
+  } = checkInput(optionsSchema, options, `node('${program}')`);
+  const file = findProgram(program, new Error().stack);
+  return {
+    kind: 'node',
+    options: { ...options, program: file },
+    members: count,
+    recoveryMs: 10_000,
+    create(context) {
+      const { world } = context;
+      const session = sessionOf(world);
+      session.compile(file);
+      world.declare(fullySimulated);
+      const runtime = new NodeRuntime(context, { program: file, args, env }, mayFail);
+      for (const machine of context.spawn(runtime, restart))
+        writeFiles(new ProcessHost(world, machine, () => undefined), files);
+      return { finalReads: () => runtime.reportUnanswered(absent), dispose: () => session.close() };
+    },
+  };
+}
+
+/** Whether `node` created this service. */
+export function isNodeService(service: AnyService): service is NodeService {
+  return service.kind === 'node';
+}
+
+function findProgram(program: string, stack: string | undefined): string {
+  const [, caller] = /^at (?:.*? \()?(.*):\d+:\d+\)?$/.exec(userFrames(stack)[0] ?? '') ?? [];
+  const folder =
+    caller === undefined ? '.' : dirname(caller.startsWith('file:') ? fileURLToPath(caller) : caller);
+  const candidates = [...new Set([resolve(folder, program), resolve(program)])];
+  const found = candidates.find((path) => existsSync(path));
+  if (found === undefined)
+    throw new UsageError(`node('${program}'): there is no ${candidates.join(', nor ')}.`);
+  return realpathSync(found);
+}
+
+function writeFiles({ files }: ProcessHost, contents: Readonly<Record<string, string>>): void {
+  for (const [name, text] of Object.entries(contents)) {
+    const path = posix.resolve('/app', name);
+    files.makeDirectories(posix.dirname(path));
+    files.write(files.open(path, { write: true, create: true }), new TextEncoder().encode(text));
+    files.syncNow(path);
+  }
+}

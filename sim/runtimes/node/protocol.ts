@@ -1,0 +1,93 @@
+/**
+ * What crosses between the world's thread and the worker thread, which executes the programs' code.
+ *
+ *     world    turn(clocks, callback) --+           apply batch, open() --+                +-- apply batch
+ *     worker                            +-- code --^                      +-- more code --^
+ *
+ * A system call without a result (a timer, a write, a log line) is only added to a batch. The batch travels with the
+ * next call that needs a result, or with the end of the turn. So most turns take one round trip, and the world
+ * still sees all calls in program order.
+ */
+
+declare const argumentTypes: unique symbol;
+
+/** Names a function of a process in the worker. */
+export type CallbackId<Args extends readonly unknown[] = []> = number & { readonly [argumentTypes]: Args };
+
+/** A call by name, with its arguments. */
+export type NamedCall = readonly [name: string, args: readonly unknown[]];
+
+/** What a process executes: a user's program, or a built-in one that the worker's entry point registers. */
+export type Executable =
+  | {
+      readonly program: string;
+      readonly args: readonly string[];
+      readonly env: Readonly<Record<string, string>>;
+    }
+  | { readonly builtIn: string };
+
+/** What the worker needs to create a process. */
+export interface ProcessSpec {
+  /** The id of its run. */
+  readonly session: number;
+  readonly name: string;
+  readonly machine: number;
+  readonly incarnation: number;
+  readonly randomPath: string;
+  readonly executable: Executable;
+}
+
+/** The reason for a turn. */
+export type TurnEvent =
+  | readonly ['start', ProcessSpec]
+  | readonly ['callback', number, ...unknown[]]
+  | readonly ['terminate' | 'killAfterGrace'];
+
+/** What the world's thread can call in the worker. */
+export interface WorkerCalls {
+  compile(file: string): void;
+  /** Returns the URL that a debugger can attach to. */
+  openInspector(port: number): string | undefined;
+  waitForDebugger(): void;
+  /** Runs a process until it is quiet. Returns the rest of its batch. */
+  turn(process: number, nowNs: number, wallMs: number, event: TurnEvent): NamedCall[];
+  /** Frees what Node still holds of processes that have ended. */
+  release(processes: readonly number[]): void;
+  closeSession(session: number): void;
+}
+
+/** What the worker can call in the world's thread during a turn. */
+export interface WorldCalls {
+  /** Applies the batch and then the call, whose result it returns. */
+  systemCall(batch: readonly NamedCall[], call: NamedCall): unknown;
+}
+
+/** Calls a method by name. */
+export function dispatch(target: object, [name, args]: NamedCall): unknown {
+  return Reflect.apply(Reflect.get(target, name) as () => unknown, target, args);
+}
+
+/** Returns an object whose methods pass their name and arguments to `send`. */
+export function createProxy(send: (call: NamedCall) => unknown): unknown {
+  return new Proxy(
+    {},
+    {
+      get:
+        (_, name: string) =>
+        (...args: unknown[]) =>
+          send([name, args]),
+    },
+  );
+}
+
+/** The end of the warning about a call that no seed controls. */
+export const leakWords = "may draw OpenSSL's own random numbers, which no seed decides";
+
+const foreignFrame = /^\s+at .*(?:[\\/]dist[\\/]program[\\/]|node:|<anonymous>[):]|\.bundle\.cjs)/;
+
+/** Removes the stack frames of Node and detcd, which differ between versions. It also works inside JSON. */
+export function withoutForeignFrames(text: string): string {
+  return text.replace(/(?:\n|\\n)( +at [^\n\\"{]*)/g, (all, frame: string) =>
+    foreignFrame.test(frame) ? '' : all,
+  );
+}

@@ -1,0 +1,165 @@
+/**
+ * Starts and stops a user's Node program, and reports its failures. Calling an address that never has a listener is
+ * also a violation, because the run would otherwise pass without doing anything.
+ */
+import { nsPerSecond } from '../../../core/limits.ts';
+import { isWord } from '../../faults/intervention.ts';
+import { locate, userFrames } from '../../run/location.ts';
+import {
+  fullySimulated,
+  noFailure,
+  type Process,
+  type ProcessHost,
+  type Runtime,
+} from '../../run/process.ts';
+import type { ServiceContext } from '../../run/service.ts';
+import { tcpOf } from '../../run/tcp_bridge.ts';
+import { msg, verbatim } from '../../base/message.ts';
+import { type Executable, withoutForeignFrames } from './protocol.ts';
+import { RemoteProcess } from './remote_process.ts';
+import { createSystemCalls, type Supervisor } from './system_calls.ts';
+
+/** From SIGTERM to SIGKILL. */
+const graceNs = 8 * nsPerSecond;
+/** A process that starts this long after the faults were healed is not affected by them. */
+const aftermathNs = 3 * nsPerSecond;
+const linesShown = 5;
+
+/** The runtime of one `node()` service in one run. */
+export class NodeRuntime implements Runtime {
+  readonly name = 'node';
+  private readonly context: ServiceContext;
+  private readonly executable: Executable;
+  private readonly mayFail: boolean;
+  /** The first failed attempt to reach each address. */
+  private readonly attempts = new Map<
+    string,
+    readonly [caller: number, ...Parameters<Supervisor['unanswered']>]
+  >();
+
+  constructor(context: ServiceContext, executable: Executable, mayFail: boolean) {
+    this.context = context;
+    this.executable = executable;
+    this.mayFail = mayFail;
+  }
+
+  start(host: ProcessHost): Process {
+    const bootNs = host.world.scheduler.nowNs;
+    const process = new RemoteProcess(host);
+    const calls = createSystemCalls(process, (text, options) => host.log(text, options));
+    const supervisor: Supervisor = {
+      exit: (code, thrown) => {
+        if (thrown !== undefined) calls.log('error', `Uncaught ${thrown.stack ?? thrown.message}`);
+        if (!this.mayFail) reportExit(host, this.hadFaults(bootNs), code, thrown);
+        host.exit(code);
+      },
+      unanswered: (name, port, ...rest) => {
+        const address = port === null ? name : `${name}:${port}`;
+        if (!this.attempts.has(address))
+          this.attempts.set(address, [host.machine.number, name, port, ...rest]);
+      },
+      outlivedGrace: (handles) => this.reportKill(host, handles),
+    };
+    process.start(this.executable, { ...calls, ...supervisor });
+    return {
+      onTerminate() {
+        host.post(() => process.turn('killAfterGrace'), graceNs);
+        process.turn('terminate');
+      },
+    };
+  }
+
+  /** Reports the addresses that were called but never had a listener, except those in `absent`. */
+  reportUnanswered(absent: readonly string[]): void {
+    const { world } = this.context;
+    const tcp = tcpOf(world);
+    const listening = [...tcp.everBound.values()].map(({ machine, port, isLocal }) => {
+      const address = `${world.nameOf(machine)}:${port}`;
+      return isLocal ? msg('node/local-listener', '{address} (on localhost only)', { address }) : address;
+    });
+    const details = [
+      ...(listening.length === 0 ? [] : [msg('node/listeners', 'Listening: {listening}.', { listening })]),
+      msg(
+        'node/unanswered-hint',
+        'Add a machine with that name, or list the address in the `absent` option of node().',
+      ),
+    ];
+    // If a server failed before it could listen, that failure is the better report.
+    const hasFailure = world.violations.some(({ id }) => id === noFailure.id);
+    for (const [address, [caller, name, port, machines, where]] of this.attempts) {
+      const isExpected =
+        name.endsWith('.invalid') ||
+        absent.some((each) => each === address || each === name || each.startsWith(`${address}:`));
+      const wasReachable =
+        port !== null && machines.some((machine) => tcp.wasReachable({ machine, port }, caller));
+      if (isExpected || wasReachable || (hasFailure && world.dns.resolve(name).length > 0)) continue;
+      const fields = { machine: world.nameOf(caller), address };
+      const message = msg(
+        'node/unanswered',
+        '{machine} calls {address}, where nothing ever listens: real sockets cannot be reached',
+        fields,
+      );
+      world.report(fullySimulated, message, { ...where, details });
+    }
+  }
+
+  private hadFaults(bootNs: number): boolean {
+    const { injector, world } = this.context;
+    return bootNs <= world.healedNs + aftermathNs && injector.record.some((entry) => !isWord(entry));
+  }
+
+  private reportKill(host: ProcessHost, handles: Parameters<Supervisor['outlivedGrace']>[0]): void {
+    const names = handles.map(({ what, location }) =>
+      location === undefined ? what : `${what} (${location.file}:${location.line})`,
+    );
+    const fields = { machine: host.name, seconds: graceNs / nsPerSecond, handles: [...new Set(names)] };
+    host.log(`SIGKILL ${JSON.stringify({ handles: fields.handles })}`, { level: 'warning' });
+    // A process that waits for a socket may be waiting for a fault to end.
+    if (this.mayFail || handles.some(({ what }) => what !== 'timer')) return;
+    const location = handles.find((handle) => handle.location !== undefined)?.location;
+    const message = msg(
+      'node/ignored-sigterm',
+      '{machine} was killed {seconds} s after SIGTERM: its {handles} kept it alive',
+      fields,
+    );
+    host.world.report(noFailure, message, location && { location });
+  }
+}
+
+function reportExit(
+  { world, name: machine }: ProcessHost,
+  hadFaults: boolean,
+  ...[code, thrown]: Parameters<Supervisor['exit']>
+): void {
+  if (thrown !== undefined) {
+    const stack = withoutForeignFrames(thrown.stack ?? '');
+    const hint = msg(
+      'node/may-fail-hint',
+      'If it is meant to exit on such errors and be restarted, pass `mayFail: true` to node().',
+    );
+    world.report(
+      noFailure,
+      msg('process/uncaught-error', '{machine} threw {name}: {text}', {
+        machine,
+        name: thrown.name,
+        text: thrown.message.split('\n')[0] ?? '',
+      }),
+      {
+        ...locate(stack),
+        details: [...userFrames(stack).slice(0, linesShown).map(verbatim), ...(hadFaults ? [hint] : [])],
+      },
+    );
+  } else if (code !== 0 && !hadFaults) {
+    const lines = world.logs.lines.filter((line) => line.machine === machine).slice(-linesShown);
+    world.report(
+      noFailure,
+      msg('node/error-exit', '{machine} exited with code {code} without any fault', { machine, code }),
+      {
+        details: lines.map(({ atNs, text }) =>
+          msg('scenario/log-line', 'at {atNs}  {machine}: {text}', { atNs, machine, text }),
+        ),
+        evidence: lines.map(({ event }) => event),
+      },
+    );
+  }
+}

@@ -1,0 +1,259 @@
+/** The system calls of a Node process. They run in the world's thread, on the process's `ProcessHost`. */
+import type { DiskErrorCode, LogLevel } from '../../../core/ports.ts';
+import { fullySimulated, type ProcessHost } from '../../run/process.ts';
+import { Kind, logLevelNames, operationKindNames, statusNames } from '../../trace/kinds.ts';
+import type { StructuredMessage } from '../../base/message.ts';
+import type { SourceLocation } from '../../trace/violation.ts';
+import { FileError } from '../../world/disk/filesystem.ts';
+import type {
+  ListenOptions,
+  TcpAddress,
+  TcpErrorCode,
+  TcpHandler,
+  TcpListener,
+  TcpSocket,
+} from '../../world/tcp.ts';
+import { Mounts } from './files.ts';
+import { type CallbackId, dispatch, type NamedCall, withoutForeignFrames } from './protocol.ts';
+import { RemoteProcess } from './remote_process.ts';
+
+/** A line of the program, if one is known. */
+export interface Located {
+  readonly location?: SourceLocation;
+}
+
+/** The calls whose handling depends on what the process executes. */
+export interface Supervisor {
+  /** The process has ended by itself or by a signal. `thrown` is an uncaught error. */
+  exit(code: number, thrown?: Pick<Error, 'name' | 'message' | 'stack'>): void;
+  /** A name did not resolve (no `port`), or a connection to all of `machines` failed. */
+  unanswered(
+    host: string,
+    port: TcpAddress['port'] | null,
+    machines: readonly number[],
+    where: Located,
+  ): void;
+  /** The grace period after SIGTERM is over, and these handles have kept the process alive. */
+  outlivedGrace(handles: readonly ({ readonly what: string } & Located)[]): void;
+}
+
+/** What happens to a socket. */
+export type SocketEvent =
+  | readonly ['connected', peerProtocols: readonly string[] | null]
+  | readonly ['data', Uint8Array | null]
+  | readonly ['error', TcpErrorCode];
+
+/** A socket, as the worker knows it. */
+export interface SocketInfo extends Pick<TcpSocket, 'local' | 'remote' | 'peerProtocols'> {
+  readonly id: number;
+}
+
+/** Everything that a process in the worker can call. */
+export type SystemCalls = ReturnType<typeof createSystemCalls> & Supervisor;
+
+/** Creates the calls that all processes have. `log` receives lines that are free of real paths. */
+export function createSystemCalls(process: RemoteProcess, log: ProcessHost['log']) {
+  const { host } = process;
+  const mounts = new Mounts();
+  host.files.lower = mounts;
+  return {
+    ...timerCalls(process),
+    ...socketCalls(process),
+    ...fileCalls(process),
+    ...logCalls(host, (text, options) => log(mounts.hidden(withoutForeignFrames(text)), options)),
+    ...operationCalls(host),
+    mount: (path: string, folder: string): void => mounts.add(path, folder),
+    notSimulated: (message: StructuredMessage, where: Located = {}): void =>
+      host.world.report(fullySimulated, message, where),
+  };
+}
+
+/** Starts a built-in program, with further calls of its own. Its output goes to the trace, but not to `logs()`. */
+export function startBuiltIn(
+  host: ProcessHost,
+  builtIn: string,
+  createCalls: (process: RemoteProcess) => object,
+): void {
+  const {
+    machine,
+    world: { trace },
+  } = host;
+  const process = new RemoteProcess(host);
+  const log: ProcessHost['log'] = (text, options) =>
+    void trace.add(
+      Kind.log,
+      machine.number,
+      machine.cause,
+      logLevelNames.indexOf(options?.level ?? 'info'),
+      trace.string(text),
+    );
+  const supervisor: Supervisor = {
+    exit(code, thrown) {
+      if (thrown !== undefined) host.reportUncaught(thrown);
+      host.exit(code);
+    },
+    // It connects only to its own peers, and has no SIGTERM handler.
+    unanswered: () => undefined,
+    outlivedGrace: () => undefined,
+  };
+  process.start({ builtIn }, { ...createSystemCalls(process, log), ...supervisor, ...createCalls(process) });
+}
+
+function timerCalls(process: RemoteProcess) {
+  const { host } = process;
+  const armed = new Set<CallbackId>();
+  return {
+    post: (callback: CallbackId, delayNs: number): void => host.post(() => process.invoke(callback), delayNs),
+    setTimer(callback: CallbackId, delayNs: number): void {
+      armed.add(callback);
+      host.setTimer(delayNs, () => armed.delete(callback) && process.invoke(callback));
+    },
+    clearTimer: (callback: CallbackId): void => void armed.delete(callback),
+  };
+}
+
+function socketCalls(process: RemoteProcess) {
+  const { tcp, world } = process.host;
+  const sockets = new Map<number, TcpSocket>();
+  const subscribers = new Map<number, CallbackId<SocketEvent>>();
+  const listeners = new Map<TcpAddress['port'], TcpListener>();
+  let lastId = 0;
+  const register = (id: number, socket: TcpSocket): SocketInfo => {
+    sockets.set(id, socket);
+    return { id, local: socket.local, remote: socket.remote, peerProtocols: socket.peerProtocols };
+  };
+  const emit = (id: number, ...event: SocketEvent): void => {
+    const subscriber = subscribers.get(id);
+    if (subscriber !== undefined) process.invoke(subscriber, ...event);
+  };
+  const handlerOf = (id: number): TcpHandler => ({
+    onConnected: () => emit(id, 'connected', sockets.get(id)?.peerProtocols ?? null),
+    onData: (bytes) => emit(id, 'data', bytes),
+    onError: (code) => emit(id, 'error', code),
+  });
+  return {
+    resolve: (name: string): readonly number[] => world.dns.resolve(name),
+    namesOf: (address: string): string[] =>
+      world.dns.resolve(address).map((machine) => world.nameOf(machine)),
+    /** Returns the port, or null if it is in use. */
+    listen(
+      port: TcpAddress['port'],
+      onAccept: CallbackId<[SocketInfo]>,
+      options: ListenOptions,
+    ): TcpAddress['port'] | null {
+      const accept = (socket: TcpSocket): TcpHandler => {
+        const id = ++lastId;
+        process.invoke(onAccept, register(id, socket));
+        return handlerOf(id);
+      };
+      const listener = tcp.listen(port, accept, options);
+      if (listener !== null) listeners.set(listener.port, listener);
+      return listener?.port ?? null;
+    },
+    stopListening: (port: TcpAddress['port']): void => listeners.get(port)?.close(),
+    connect(remote: TcpAddress, protocols: readonly string[] | null): SocketInfo {
+      const id = ++lastId;
+      return register(id, tcp.connect(remote, handlerOf(id), protocols));
+    },
+    subscribe: (id: number, callback: CallbackId<SocketEvent>): void => void subscribers.set(id, callback),
+    write: (id: number, bytes: Uint8Array): void => sockets.get(id)?.write(bytes),
+    windowBytes: (id: number): number => sockets.get(id)?.windowBytes ?? 0,
+    whenWritable: (id: number, callback: CallbackId): void =>
+      sockets.get(id)?.whenWritable(() => process.invoke(callback)),
+    consume: (id: number, count: number): void => sockets.get(id)?.consume(count),
+    shutDown: (id: number): void => sockets.get(id)?.shutDown(),
+    close(id: number, how: 'close' | 'reset'): void {
+      sockets.get(id)?.close(how);
+      sockets.delete(id);
+      subscribers.delete(id);
+    },
+  };
+}
+
+/** The outcome of a call on the filesystem. */
+export type FileResult = { readonly value: unknown } | Pick<FileError, 'code' | 'syscall' | 'path'>;
+
+/** The delay until `fs.watch` reports a change. */
+const notificationNs = 50_000;
+
+function fileCalls(process: RemoteProcess) {
+  const { host } = process;
+  const unwatchers = new Map<number, () => void>();
+  return {
+    /** Calls a synchronous method of `FileSystem`. */
+    file(call: NamedCall): FileResult {
+      try {
+        return { value: dispatch(host.files, call) };
+      } catch (error) {
+        if (!(error instanceof FileError)) throw error;
+        return { code: error.code, syscall: error.syscall, path: error.path };
+      }
+    },
+    sync: (path: string, callback: CallbackId<[DiskErrorCode | null]>): void =>
+      host.files.sync(path, (error) => process.invoke(callback, error)),
+    watchFiles(callback: CallbackId<[event: string, path: string]>): void {
+      const watcher = (event: string, path: string): void =>
+        host.post(() => process.invoke(callback, event, path), notificationNs);
+      host.files.watchers.add(watcher);
+      unwatchers.set(callback, () => host.files.watchers.delete(watcher));
+    },
+    unwatchFiles: (callback: number): void => unwatchers.get(callback)?.(),
+  };
+}
+
+function logCalls(host: ProcessHost, log: ProcessHost['log']) {
+  const unfinished = new Map<LogLevel, string>();
+  host.onEnd(() => unfinished.forEach((text, level) => text !== '' && log(text, { level })));
+  return {
+    /** `fields` is the JSON of a logged object. */
+    log: (level: LogLevel, text: string, fields?: string): void => log(text, { level, fields }),
+    /** Writes to stdout or stderr, which are logged line by line. */
+    print(level: LogLevel, text: string): void {
+      const lines = `${unfinished.get(level) ?? ''}${text}`.split('\n');
+      unfinished.set(level, lines.pop() ?? '');
+      for (const line of lines) log(line, { level });
+    },
+  };
+}
+
+/** Shows the process's HTTP and gRPC calls as operations on its lane. The process chooses each `key`. */
+function operationCalls(host: ProcessHost) {
+  const { world, machine } = host;
+  const { trace } = world;
+  const pending = new Map<number, { readonly id: number; readonly event: number }>();
+  const endOperation = (key: number, status: (typeof statusNames)[number], words: string): void => {
+    const operation = pending.get(key);
+    if (operation === undefined) return;
+    pending.delete(key);
+    world.counts.operations[status]++;
+    trace.add(
+      Kind.return,
+      machine.number,
+      operation.event,
+      operation.id,
+      statusNames.indexOf(status),
+      0,
+      trace.string(JSON.stringify({ words })),
+    );
+  };
+  host.onEnd(() => pending.forEach((_, key) => endOperation(key, 'unknown', 'the process ended')));
+  return {
+    beginOperation(key: number, words: string): void {
+      const id = world.nextOperationId();
+      const text = trace.string(JSON.stringify({ kind: 'other', words }));
+      pending.set(key, {
+        id,
+        event: trace.add(
+          Kind.invoke,
+          machine.number,
+          machine.cause,
+          id,
+          machine.number,
+          operationKindNames.indexOf('other'),
+          text,
+        ),
+      });
+    },
+    endOperation,
+  };
+}

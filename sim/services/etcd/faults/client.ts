@@ -1,0 +1,431 @@
+/**
+ * What is done to clients, and what bad ones do to members. Clients are numbered from 1 here; on the network they come after all machines.
+ *
+ *     slowClient            reads its watch streams slowly, or not at all
+ *     call                  is asked for something beside its script; judged like every other call
+ *     hostile               sends requests that nobody sane would send
+ *     deafClient            asks on and reads no answer
+ *     vanish, comeBack      its process is gone in mid-call; a new one that knows nothing
+ *
+ * Nobody else may notice bad clients: they are judged by what the others get.
+ */
+import * as z from 'zod';
+import { checkInput, wholeNumber } from '../../../base/input.ts';
+import { msg, type StructuredMessage } from '../../../base/message.ts';
+import { flagOf, type NameOf, type VerbHost } from '../../../faults/fault.ts';
+import {
+  aClient,
+  type ActionOf,
+  type Fields,
+  type MachineRef,
+  type Reference,
+} from '../../../faults/fields.ts';
+import { etcdFault } from './context.ts';
+
+/** Longer than any run. */
+const neverMs = 86_400_000;
+
+const slowness = z.union([z.boolean(), z.strictObject({ takeEveryMs: wholeNumber(0) })]);
+
+const slowClient = etcdFault('slowClient', { client: aClient, takeEveryMs: wholeNumber(0) })({
+  does: 'a client reads an answer of its watch streams only every so often (0: at once, as usual)',
+  permits: (world, action) => world.client(action.client).takeEveryMs !== action.takeEveryMs,
+  apply: (world, action) => world.client(action.client).takeEvery(action.takeEveryMs),
+  restores: ({ clients }) =>
+    clients
+      .filter(({ takeEveryMs }) => takeEveryMs > 0)
+      .map(({ number }) => ({ kind: 'slowClient', client: number, takeEveryMs: 0 })),
+  describe: ({ client, takeEveryMs }) => {
+    if (takeEveryMs === 0)
+      return msg('fault/client-reads', 'c{client} reads its watch streams again', { client });
+    return takeEveryMs >= neverMs
+      ? msg('fault/client-never-reads', 'c{client} reads its watch streams no more', { client })
+      : msg('fault/slow-client', 'c{client} reads its watch streams only every {takeEveryMs} ms', {
+          client,
+          takeEveryMs,
+        });
+  },
+  flag: ([{ client, takeEveryMs }]) =>
+    takeEveryMs === 0
+      ? flagOf(
+          msg('fault/client-reads-flag', 'c{client} reads its watches again', { client }),
+          msg('fault/client-reads-short', 'c{client} reads', { client }),
+        )
+      : flagOf(
+          msg('fault/slow-client-flag', 'c{client} does not read its watches', { client }),
+          msg('fault/slow-client-short', 'slow c{client}', { client }),
+        ),
+  repairs: (action) => action.takeEveryMs === 0,
+  /** A client that reads nothing is plainer than one that reads now and then. */
+  shrink: (action) =>
+    action.takeEveryMs === 0 || action.takeEveryMs === neverMs ? [] : [{ ...action, takeEveryMs: neverMs }],
+  line: ({ client: number, takeEveryMs }) =>
+    `slowClient(${number}, ${takeEveryMs === 0 ? 'false' : `{ takeEveryMs: ${takeEveryMs} }`})`,
+  verbs: {
+    /**
+     * A client that does not read its watch streams (or one answer every so often), so that its member has to keep what comes for it;
+     * `false`: it reads everything at once again.
+     */
+    slowClient(this: VerbHost, client: MachineRef, slow: boolean | { readonly takeEveryMs: number }): void {
+      checkInput(slowness, slow, 'slowClient');
+      const takeEveryMs = slow === false ? 0 : slow === true ? neverMs : slow.takeEveryMs;
+      this.intervene({ kind: 'slowClient', client, takeEveryMs });
+    },
+  },
+  menu(target) {
+    if (target.kind !== 'client') return [];
+    const reads = (takeEveryMs: number) =>
+      ({ kind: 'slowClient', client: target.client, takeEveryMs }) as const;
+    return [
+      [
+        'slow',
+        msg('fault/menu-slow-client', 'it reads an answer of its watches only every second'),
+        reads(1000),
+      ],
+      ['quick', msg('fault/menu-quick-client', 'it reads its watches at once again'), reads(0)],
+    ];
+  },
+});
+
+// --- calls
+
+/** Half of a pair of UTF-16 stands for no character, so it has no bytes of its own. */
+const halfCharacter = /\p{Surrogate}/u;
+
+function words(low: number, high: number): z.ZodType<string> {
+  return z.custom<string>(
+    (value) =>
+      typeof value === 'string' && value.length >= low && value.length <= high && !halfCharacter.test(value),
+    `a string of ${low} to ${high} characters`,
+  );
+}
+
+/** Longer keys and values say nothing more on a timeline. */
+const keyLengthMax = 1024;
+const valueLengthMax = 16_384;
+/** A day: longer than any run. */
+const ttlSecondsMax = 86_400;
+
+const key = words(1, keyLengthMax);
+const lease = wholeNumber(1);
+/** The member that is asked, and no other; absent, the client chooses as it always does. */
+const via = z.int().optional();
+/** The member that is asked answers by itself, which may be old. */
+const serializable = z.boolean().optional();
+
+/** What a client can be asked for beside its script. Keys and values are text. */
+const calls = {
+  /** With a lease the key goes when that ends. */
+  put: { key, value: words(0, valueLengthMax), lease: lease.optional(), via },
+  get: { key, serializable, via },
+  /** Every key that begins so; an empty prefix: every key. */
+  range: { prefix: words(0, keyLengthMax), serializable, via },
+  delete: { key, via },
+  /** A lease with an id of one's own; `keep`: the client renews it, until `stopKeeping`. */
+  grant: { lease, ttlSeconds: wholeNumber(1, ttlSecondsMax), keep: z.boolean(), via },
+  stopKeeping: { lease },
+  revoke: { lease, via },
+  /** From now on, or from a revision on. `prefix`: every key that begins so. */
+  watch: {
+    key: words(0, keyLengthMax),
+    prefix: z.boolean().optional(),
+    startRevision: wholeNumber(1).optional(),
+  },
+} as const satisfies Readonly<Record<string, Fields>>;
+
+type CallKind = keyof typeof calls;
+
+export type ClientCall = { [Kind in CallKind]: ActionOf<Kind, (typeof calls)[Kind]> }[CallKind];
+
+/** A call as a script writes it: `via` may be a name. */
+export type NamedVia<Call> = { [Name in keyof Call]: Name extends 'via' ? MachineRef : Call[Name] };
+
+const callSchemas = Object.entries(calls).map(([kind, fields]): z.ZodObject =>
+  z.strictObject({ kind: z.literal(kind), ...fields }),
+);
+
+const clientCall: Reference<ClientCall> = {
+  schema: (
+    z.discriminatedUnion('kind', callSchemas as [z.ZodObject]) as z.ZodType as z.ZodType<ClientCall>
+  ).refine(
+    (request) => request.kind !== 'watch' || request.key !== '' || request.prefix === true,
+    'a watch whose key is not empty (only with prefix: every key)',
+  ),
+  target: 'member',
+  replace(request, mapper) {
+    // Names are resolved before a script's request is validated, so it may be anything.
+    const given = (request as { readonly via?: MachineRef } | null)?.via;
+    if (given === undefined) return request;
+    const member = mapper.one(given);
+    return member === undefined ? undefined : { ...request, via: member };
+  },
+};
+
+/** "put a = 1", "get a at n2, serializable", "watch every key that begins with job/". */
+function describeCall(request: ClientCall, nameOf: NameOf): StructuredMessage {
+  let call = describeOperation(request);
+  if ('via' in request && request.via !== undefined)
+    call = msg('fault/call-via', '{call} at {via}', { call, via: nameOf(request.via) });
+  return 'serializable' in request && request.serializable
+    ? msg('fault/call-serializable', '{call}, serializable', { call })
+    : call;
+}
+
+function describePrefix(prefix: string): StructuredMessage {
+  return prefix === ''
+    ? msg('fault/all-keys', 'every key')
+    : msg('fault/key-prefix', 'every key that begins with {prefix}', { prefix });
+}
+
+function describeOperation(call: ClientCall): StructuredMessage {
+  switch (call.kind) {
+    case 'put': {
+      const put = msg('fault/put', 'put {key} = {value}', {
+        key: call.key,
+        value: call.value === '' ? '""' : call.value,
+      });
+      return call.lease === undefined
+        ? put
+        : msg('fault/put-with-lease', '{put} with lease {lease}', { put, lease: call.lease });
+    }
+    case 'get':
+    case 'range':
+      return msg('fault/get', 'get {keys}', {
+        keys: call.kind === 'get' ? call.key : describePrefix(call.prefix),
+      });
+    case 'delete':
+      return msg('fault/delete', 'delete {key}', { key: call.key });
+    case 'grant': {
+      const grant = msg('fault/grant', 'grant lease {lease} of {seconds} s', {
+        lease: call.lease,
+        seconds: call.ttlSeconds,
+      });
+      return call.keep ? msg('fault/grant-and-keep', '{grant} and keep it', { grant }) : grant;
+    }
+    case 'stopKeeping':
+      return msg('fault/stop-keeping', 'keep lease {lease} no more', { lease: call.lease });
+    case 'revoke':
+      return msg('fault/revoke', 'revoke lease {lease}', { lease: call.lease });
+    case 'watch': {
+      const watch = msg('fault/watch', 'watch {keys}', {
+        keys: call.prefix === true ? describePrefix(call.key) : call.key,
+      });
+      return call.startRevision === undefined
+        ? watch
+        : msg('fault/watch-from', '{watch} from revision {revision} on', {
+            watch,
+            revision: call.startRevision,
+          });
+    }
+  }
+}
+
+const shortNames: Readonly<Record<CallKind, StructuredMessage>> = {
+  put: msg('fault/put-short', 'put'),
+  get: msg('fault/get-short', 'get'),
+  range: msg('fault/get-short', 'get'),
+  delete: msg('fault/delete-short', 'delete'),
+  grant: msg('fault/grant-short', 'lease'),
+  stopKeeping: msg('fault/stop-keeping-short', 'keep no more'),
+  revoke: msg('fault/revoke-short', 'revoke'),
+  watch: msg('fault/watch-short', 'watch'),
+};
+
+/** Joins at least one message. */
+function joined(messages: readonly StructuredMessage[]): StructuredMessage {
+  return messages.reduce((first, second) => msg('fault/sequence', '{first}; {second}', { first, second }));
+}
+
+/** Asked of whichever member the client chooses; without what is special about it. */
+function plainerCalls(request: ClientCall): ClientCall[] {
+  const special = ['via', 'lease', 'serializable', 'startRevision'] as const;
+  return special
+    .filter((name) => !(name === 'lease' && request.kind !== 'put') && Object.hasOwn(request, name))
+    .map(
+      (name) => Object.fromEntries(Object.entries(request).filter(([each]) => each !== name)) as ClientCall,
+    );
+}
+
+const call = etcdFault('call', { client: aClient, request: clientCall })({
+  does: 'a client is asked for something beside its script: a put, a get, a range, a delete, a lease (kept or not), a watch; with `via`, of one member and no other. Judged like every other call',
+  isRequest: true,
+  permits: (world, action) => world.client(action.client).permits(action.request),
+  apply: (world, action, cause) => world.client(action.client).ask(action.request, cause),
+  describe: ({ client, request }, nameOf) =>
+    msg('fault/call', 'c{client} is asked to {call}', { client, call: describeCall(request, nameOf) }),
+  flag: (actions, nameOf) =>
+    flagOf(
+      joined(
+        actions.map(({ client, request }) =>
+          msg('fault/call-flag', 'c{client}: {call}', { client, call: describeCall(request, nameOf) }),
+        ),
+      ),
+      joined(
+        actions.map(({ client, request }) =>
+          msg('fault/call-short', 'c{client} {call}', { client, call: shortNames[request.kind] }),
+        ),
+      ),
+    ),
+  shrink: (action) => plainerCalls(action.request).map((request) => ({ ...action, request })),
+  line: (action, literal) => `call(${action.client}, ${literal(action.request)})`,
+  verbs: {
+    /** Asks a client for something beside its script: a call, a lease, a watch. False if it makes no sense now. */
+    call(this: VerbHost, client: MachineRef, request: NamedVia<ClientCall>): boolean {
+      return this.intervene({ kind: 'call', client, request });
+    },
+  },
+});
+
+// --- bad clients
+
+/** More at once would say nothing that a second fault does not. */
+const hostileMax = 1000;
+
+const hostile = etcdFault('hostile', {
+  client: aClient,
+  first: wholeNumber(1),
+  count: wholeNumber(1, hostileMax),
+  asAdmin: z.boolean().optional(),
+})({
+  does: 'a client sends requests, at once and without waiting, most of them hostile: what the API can carry and nobody sane would send (`sim/services/etcd/any_request.ts`). They are numbered, and a number is the same request in every run. `asAdmin`: also those by which an administrator may stop a cluster',
+  permits: (world, action) => !world.client(action.client).isGone,
+  apply: (world, { client, first, count, asAdmin = false }, cause) =>
+    world.client(client).sendHostile(first, count, asAdmin, cause),
+  describe: (action) =>
+    msg('fault/hostile', 'c{client} sends hostile requests: {numbers}', {
+      client: action.client,
+      numbers: numbersOf(action),
+    }),
+  flag: (actions) =>
+    flagOf(
+      joined(
+        actions.map((action) =>
+          msg('fault/hostile-flag', 'c{client}: hostile requests {numbers}', {
+            client: action.client,
+            numbers: numbersOf(action),
+          }),
+        ),
+      ),
+      msg('fault/hostile-short', 'hostile c{client}', { client: actions[0].client }),
+    ),
+  /** Half of them, down to the one that does it. */
+  shrink(action) {
+    const { first, count } = action;
+    const half = Math.floor(count / 2);
+    if (half === 0) return [];
+    return [
+      { ...action, count: half },
+      { ...action, first: first + half, count: count - half },
+    ];
+  },
+  line: ({ client, first, count, asAdmin }, literal) =>
+    `sendHostile(${client}, ${count}, ${literal({ first, asAdmin })})`,
+  verbs: {
+    /** A client sends so many requests that hurt, drawn anew unless `first` says which. */
+    sendHostile(
+      this: VerbHost,
+      client: MachineRef,
+      count: number,
+      which: { readonly first?: number; readonly asAdmin?: boolean } = {},
+    ): void {
+      checkInput(z.strictObject({ first: z.int(), asAdmin: z.boolean() }).partial(), which, 'sendHostile');
+      const first = which.first ?? this.random.between(1, 1_000_000_000);
+      const asAdmin = which.asAdmin === undefined ? {} : { asAdmin: which.asAdmin };
+      this.intervene({ kind: 'hostile', client, first, count, ...asAdmin });
+    },
+  },
+  menu(target) {
+    if (target.kind !== 'client') return [];
+    const action = { kind: 'hostile', client: target.client, first: 1, count: 20 } as const;
+    return [['hostile', msg('fault/menu-hostile', 'it sends 20 hostile requests'), action]];
+  },
+});
+
+/** `7`, `7 to 9`. */
+function numbersOf({
+  first,
+  count,
+}: {
+  readonly first: number;
+  readonly count: number;
+}): number | StructuredMessage {
+  return count === 1
+    ? first
+    : msg('fault/number-range', '{first} to {last}', { first, last: first + count - 1 });
+}
+
+const deafClient = etcdFault('deafClient', { client: aClient, deaf: z.boolean() })({
+  does: 'a client goes on asking and reads nothing that comes back, neither answers nor watch streams',
+  permits: (world, action) => world.client(action.client).isDeaf !== action.deaf,
+  apply: (world, action) => world.client(action.client).setDeaf(action.deaf),
+  restores: ({ clients }) =>
+    clients
+      .filter(({ isDeaf }) => isDeaf)
+      .map(({ number }) => ({ kind: 'deafClient', client: number, deaf: false })),
+  describe: ({ client, deaf }) =>
+    deaf
+      ? msg('fault/deaf-client', 'c{client} asks on and reads no answer', { client })
+      : msg('fault/client-receives', 'c{client} reads answers again', { client }),
+  flag: ([{ client, deaf }]) =>
+    deaf
+      ? flagOf(
+          msg('fault/deaf-client-flag', 'c{client} reads no answer', { client }),
+          msg('fault/deaf-client-short', 'deaf c{client}', { client }),
+        )
+      : flagOf(
+          msg('fault/client-receives', 'c{client} reads answers again', { client }),
+          msg('fault/client-reads-short', 'c{client} reads', { client }),
+        ),
+  repairs: (action) => !action.deaf,
+  line: ({ client, deaf }) => `deafClient(${client}, ${deaf})`,
+  verbs: {
+    /** A client that asks on and reads nothing of what comes back; `false`: it reads again. */
+    deafClient(this: VerbHost, client: MachineRef, deaf = true): void {
+      this.intervene({ kind: 'deafClient', client, deaf });
+    },
+  },
+});
+
+const vanish = etcdFault('vanish', { client: aClient })({
+  does: "a client's process is gone while a call is under way: nobody takes the answer, renews its leases or closes its watches. Only then it makes sense",
+  permits: (world, action) => world.client(action.client).busy && !world.client(action.client).isGone,
+  apply: (world, action) => world.client(action.client).vanish(),
+  describe: ({ client }) => msg('fault/vanish', 'c{client} vanishes in mid-call', { client }),
+  flag: (actions) => {
+    const clients = actions.map(({ client }) => `c${client}`).join(' ');
+    return flagOf(
+      msg('fault/vanish-flag', '{clients} vanished in mid-call', { clients }),
+      msg('fault/vanish-short', '{clients} gone', { clients }),
+    );
+  },
+  line: (action) => `vanish(${action.client})`,
+  verbs: {
+    /** A client's process is gone, and its script with it. False if no call of its is under way: ask again. */
+    vanish(this: VerbHost, client: MachineRef): boolean {
+      return this.intervene({ kind: 'vanish', client });
+    },
+  },
+});
+
+const comeBack = etcdFault('comeBack', { client: aClient })({
+  does: 'in the place of a client that vanished is a new process. It has no script, and knows nothing of the old one',
+  permits: (world, action) => world.client(action.client).isGone,
+  apply: (world, action) => world.client(action.client).comeBack(),
+  restores: ({ clients }) =>
+    clients.filter(({ isGone }) => isGone).map(({ number }) => ({ kind: 'comeBack', client: number })),
+  describe: ({ client }) => msg('fault/come-back', 'c{client} is there again, as a new process', { client }),
+  flag: ([{ client }]) =>
+    flagOf(
+      msg('fault/come-back-flag', 'c{client} is a new process', { client }),
+      msg('fault/come-back-short', 'c{client} back', { client }),
+    ),
+  repairs: () => true,
+  line: (action) => `comeBack(${action.client})`,
+  verbs: {
+    comeBack(this: VerbHost, client: MachineRef): void {
+      this.intervene({ kind: 'comeBack', client });
+    },
+  },
+});
+
+export const clientFaults = [slowClient, call, hostile, deafClient, vanish, comeBack] as const;

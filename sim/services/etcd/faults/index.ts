@@ -1,0 +1,17 @@
+/** The faults that etcd adds to the generic ones. */
+import { FaultRegistry } from '../../../faults/registry.ts';
+import { clientFaults } from './client.ts';
+import { memberFaults } from './member.ts';
+import { messageFaults } from './messages.ts';
+
+/** In the order in which they are healed. */
+export const etcdFaults = [...messageFaults, ...memberFaults, ...clientFaults] as const;
+
+declare module '../../../faults/intervention.ts' {
+  interface KnownFaults {
+    readonly etcd: typeof etcdFaults;
+  }
+}
+
+/** All faults that come with detcd, for tools that read a trace without its scenario. */
+export const builtInFaults = new FaultRegistry([{ kind: 'etcd', faults: etcdFaults }]);

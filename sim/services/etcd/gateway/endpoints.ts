@@ -1,0 +1,193 @@
+/** The gateway's process in the worker thread: the gRPC and HTTP endpoints of `detcd serve`, on a remote member. */
+import http from 'node:http';
+import net from 'node:net';
+import { requestKinds } from '../../../../core/api/rpcs.ts';
+import { decodeRequest, decodeResponse, rpcOf } from '../../../../core/api/wire.ts';
+import { nsPerMs } from '../../../../core/limits.ts';
+import { RequestFailure } from '../../../../core/serve/config/errors.ts';
+import { Credentials, LeaderMonitor, memberMethods } from '../../../../core/serve/endpoints/grpc.ts';
+import { GrpcServer, prefixBytes } from '../../../../core/serve/endpoints/grpc_server.ts';
+import { Gateway, HttpFace, Origins } from '../../../../core/serve/endpoints/http.ts';
+import { LockGateway, lockMethods } from '../../../../core/serve/endpoints/lock.ts';
+import { addHostFigures, MemberMetrics } from '../../../../core/serve/endpoints/metrics.ts';
+import { V2Face } from '../../../../core/serve/endpoints/v2.ts';
+import {
+  type ServedMember,
+  type ServedState,
+  type ServedV2Watcher,
+  watchWindowAnswers,
+} from '../../../../core/serve/host/member_host.ts';
+import { ResponseScheduler, UnreadResponses } from '../../../../core/serve/host/responses.ts';
+import { V2Error } from '../../../../core/store/v2/event.ts';
+import type { GrpcDescriber } from '../../../runtimes/node/calls.ts';
+import type { NodeProcess } from '../../../runtimes/node/process.ts';
+import { commandText, responseText } from '../checkers/history/call_words.ts';
+import { type EtcdResponse, isJudged } from '../checkers/history/etcd_history.ts';
+import type { StreamFrame } from '../streams.ts';
+import type { MemberCalls, V2AnswerData, V2ErrorData } from './member_calls.ts';
+
+/** Listens on port 2379. */
+export function startEtcdGateway(process: NodeProcess): void {
+  const metrics = new MemberMetrics(false);
+  const config = process.remote<MemberCalls>().call.config();
+  const host = createRemoteMember(process, config, metrics);
+  const credentials = new Credentials(null);
+  const monitor = new LeaderMonitor(host.member, config.electionMs);
+  const methods = [...memberMethods(host, credentials, monitor), ...lockMethods(host, credentials)];
+  const grpc = new GrpcServer(methods, metrics.calls.of, Infinity, host.scheduler);
+  addHostFigures(metrics, host, monitor);
+  const gateway = new Gateway(host, credentials, new LockGateway(host));
+  const routes = new HttpFace({
+    host,
+    origins: new Origins(['*'], ['*']),
+    gateway,
+    metrics,
+    v2: new V2Face(host),
+  });
+  const http1 = http.createServer((request, response) => routes.handle(request, response));
+  const accept = (socket: net.Socket): void => {
+    socket.on('error', () => undefined);
+    socket.once('data', (first: Buffer) => {
+      socket.pause().unshift(first);
+      if (first.toString('latin1', 0, 4) === 'PRI ') grpc.accept(socket);
+      else http1.emit('connection', socket.resume());
+    });
+  };
+  net.createServer(accept).listen(2379);
+}
+
+function createRemoteMember(
+  process: NodeProcess,
+  config: ReturnType<MemberCalls['config']>,
+  metrics: MemberMetrics,
+): ServedMember {
+  const { send, call } = process.remote<MemberCalls>();
+  return {
+    ...createRemoteV2(process),
+    member: new Proxy({} as ServedMember['member'], {
+      get: (_, field: keyof ServedMember['member']) => call.raftStatus(field),
+    }),
+    config: { ...config, ids: { foreign: call.foreignId } },
+    clock: { wallNs: () => BigInt(process.wallMs) * BigInt(nsPerMs) },
+    figures: metrics.requests,
+    scheduler: new ResponseScheduler(),
+    unread: new UnreadResponses(),
+    get state() {
+      return toServedState(call.state());
+    },
+    get requestsWaiting() {
+      return call.load().requestsWaiting;
+    },
+    get streamsOpen() {
+      return call.load().streamsOpen;
+    },
+    call: (request, token, then) => send.request(request, token, process.registerOnce(then)),
+    request: (request, token) =>
+      new Promise((resolve) =>
+        send.request(
+          request,
+          token,
+          process.registerOnce((response) => resolve(response)),
+        ),
+      ),
+    openWatch(sink, token) {
+      const onFrame = process.register((frame: StreamFrame) => {
+        if (frame.kind === 'response') sink.onAnswer(frame.response);
+        else if (frame.kind === 'closed') sink.onClosed(frame.reason);
+      });
+      const stream = call.createStream(onFrame);
+      send.sendFrame(stream, { kind: 'open', window: watchWindowAnswers, token });
+      return {
+        request: (request) => send.sendFrame(stream, { kind: 'request', request }),
+        taken: (count) => send.sendFrame(stream, { kind: 'taken', count }),
+        close() {
+          process.unregister(onFrame);
+          send.sendFrame(stream, { kind: 'closed', reason: 'the client closed it' });
+        },
+      };
+    },
+    async backup(token) {
+      const result = call.backup(token);
+      if (!(result instanceof Uint8Array)) throw new RequestFailure(result);
+      const bytes = Buffer.from(result);
+      return {
+        sizeBytes: bytes.length,
+        read: async (at, count) => bytes.subarray(at, at + count),
+        close: async () => undefined,
+      };
+    },
+  };
+}
+
+function toServedState(data: ReturnType<MemberCalls['state']>): ServedState {
+  const { version, members, backend, store, watches } = data;
+  return {
+    membership: {
+      version,
+      list: () => members,
+      removed: () => data.removed,
+      get: (id) => members.find((member) => member.id === id),
+    },
+    alarms: { list: () => data.alarms },
+    backend,
+    store,
+    watches,
+    v2: { watcherCount: data.v2WatcherCount, statsJson: () => data.v2Stats },
+    auth: { status: () => data.authStatus },
+  };
+}
+
+const toV2Error = ({ kind, code, reason, index }: V2ErrorData) => ({
+  kind,
+  error: new V2Error(code, reason, index),
+});
+
+function createRemoteV2(process: NodeProcess): Pick<ServedMember, 'requestV2' | 'readV2'> {
+  const { send, call } = process.remote<MemberCalls>();
+  return {
+    requestV2: (request) =>
+      new Promise((resolve) =>
+        send.requestV2(
+          request,
+          process.registerOnce((answer: V2AnswerData) =>
+            resolve(answer.kind === 'error' ? toV2Error(answer) : answer),
+          ),
+        ),
+      ),
+    readV2(request) {
+      const id = process.register(() => watcher.onReady?.());
+      const result = call.readV2(request, id);
+      if (result.kind !== 'watcher') {
+        process.unregister(id);
+        return result.kind === 'error' ? toV2Error(result) : result;
+      }
+      const watcher: ServedV2Watcher = {
+        startIndex: result.startIndex,
+        onReady: null,
+        take: () => call.takeV2Event(id),
+        remove: () => send.removeV2Watcher(id),
+        get isClosed() {
+          return call.isV2WatcherClosed(id);
+        },
+      };
+      return { kind: 'watcher', watcher };
+    },
+  };
+}
+
+const kindsByPath = new Map(requestKinds.map((kind) => [rpcOf(kind).grpcPath, kind]));
+
+/** Describes a program's gRPC calls to etcd for the timeline. */
+export const describeEtcdCall: GrpcDescriber = (path, requestBytes, responseBytes) => {
+  const kind = kindsByPath.get(path);
+  if (kind === undefined) return null;
+  try {
+    const request = decodeRequest(kind, requestBytes.subarray(prefixBytes));
+    if (!isJudged(request)) return null;
+    if (responseBytes === undefined) return commandText(request);
+    return responseText(request, decodeResponse(kind, responseBytes.subarray(prefixBytes)) as EtcdResponse);
+  } catch {
+    // The first chunk did not hold the whole message.
+    return null;
+  }
+};

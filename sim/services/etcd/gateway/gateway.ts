@@ -1,0 +1,75 @@
+/**
+ * Port 2379 of the simulated members, for programs that use real etcd clients. The gateway is a second process on
+ * each member's machine, which pauses and ends with the member.
+ *
+ *     program --TCP--> endpoints.ts (worker thread) --> member_calls.ts (the world's thread) --> the member
+ *                                                        +--> recorder.ts --> the cluster's history
+ */
+import { ProcessHost } from '../../../run/process.ts';
+import { sessionOf } from '../../../runtimes/node/session.ts';
+import { startBuiltIn } from '../../../runtimes/node/system_calls.ts';
+import type { Cluster } from '../cluster.ts';
+import type { MemberProcess } from '../process.ts';
+import { clusterOf, type EtcdInstance, type EtcdService } from '../service.ts';
+import { createMemberCalls } from './member_calls.ts';
+import { GatewayRecorder } from './recorder.ts';
+
+/** Makes each member serve gRPC and HTTP on port 2379, if the scenario has other services. It needs Node. */
+export function withGateway(service: EtcdService): EtcdService {
+  return {
+    ...service,
+    create(context) {
+      const instance = service.create(context);
+      return context.world.sizes.machines === context.machines.length
+        ? instance
+        : addGateways(instance, clusterOf(context));
+    },
+  };
+}
+
+function addGateways(instance: EtcdInstance, cluster: Cluster): EtcdInstance {
+  const world = cluster.world.shared;
+  const session = sessionOf(world);
+  const recorder = new GatewayRecorder(cluster);
+  const serving = new Set<number>();
+  let isAccepting = true;
+  const start = (machine: MemberProcess): void => {
+    const host = new ProcessHost(world, machine, () => machine.endAtOnce(machine.cause));
+    serving.add(machine.number);
+    host.onEnd(() => serving.delete(machine.number));
+    host.post(() =>
+      startBuiltIn(host, 'etcdGateway', (process) =>
+        createMemberCalls(process, machine, recorder, () => isAccepting),
+      ),
+    );
+  };
+  world.observe(() => {
+    for (const machine of cluster.processes)
+      if (
+        !serving.has(machine.number) &&
+        machine.takesConnections &&
+        typeof machine.member?.state?.membership.version === 'string'
+      )
+        start(machine);
+  });
+  return {
+    ...instance,
+    isReady: () => cluster.members.every((number) => serving.has(number)),
+    finalReads() {
+      // The members must reach the same state, which they might never do while programs keep writing.
+      isAccepting = false;
+      instance.finalReads?.();
+    },
+    checkHistory() {
+      const report = instance.checkHistory?.() ?? { checks: [], violations: [] };
+      return {
+        ...report,
+        violations: report.violations.map((violation) => recorder.withEvidence(violation)),
+      };
+    },
+    dispose() {
+      instance.dispose?.();
+      session.close();
+    },
+  };
+}

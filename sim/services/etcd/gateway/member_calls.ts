@@ -1,0 +1,150 @@
+/**
+ * What the endpoints in the worker can ask of their member. Requests and watches enter the member like those of the
+ * workload's clients, so the same invariants check them. Each response is a turn of the gateway's process.
+ */
+import { type ErrorResponse, errors } from '../../../../core/api/errors.ts';
+import type { ClientRequest, ClientResponse } from '../../../../core/api/rpcs.ts';
+import type { ByteString } from '../../../../core/base/bytes.ts';
+import { type NodeId, requestId } from '../../../../core/base/ids.ts';
+import { backupRefusal } from '../../../../core/serve/host/backup.ts';
+import type { ServedMember } from '../../../../core/serve/host/member_host.ts';
+import type { V2Answer } from '../../../../core/server/ports.ts';
+import type { MemberState } from '../../../../core/server/state.ts';
+import type { V2Error } from '../../../../core/store/v2/event.ts';
+import { readV2, type V2Request } from '../../../../core/store/v2/request.ts';
+import type { V2Watcher } from '../../../../core/store/v2/watchers.ts';
+import type { CallbackId } from '../../../runtimes/node/protocol.ts';
+import type { RemoteProcess } from '../../../runtimes/node/remote_process.ts';
+import type { MemberProcess } from '../process.ts';
+import type { StreamFrame } from '../streams.ts';
+import { type GatewayRecorder, WatchRecorder } from './recorder.ts';
+
+/** The calls that the gateway's process has besides its system calls. */
+export type MemberCalls = ReturnType<typeof createMemberCalls>;
+
+/** A V2Error as data, because cloning an error drops its fields. */
+export type V2ErrorData = { readonly kind: 'error' } & Pick<V2Error, 'code' | 'reason' | 'index'>;
+
+/** A `V2Answer` as data. */
+export type V2AnswerData = Exclude<V2Answer, { readonly kind: 'error' }> | V2ErrorData;
+
+const errorData = ({ code, reason, index }: V2Error): V2ErrorData => ({ kind: 'error', code, reason, index });
+
+/** While `isAccepting` returns false, new requests get no response. */
+export function createMemberCalls(
+  process: RemoteProcess,
+  machine: MemberProcess,
+  recorder: GatewayRecorder,
+  isAccepting: () => boolean,
+) {
+  const streams = new Map<number, WatchRecorder>();
+  return {
+    ...inspectionCalls(machine),
+    ...v2Calls(process, machine, isAccepting),
+    load: () => ({
+      requestsWaiting: machine.openRequests.size + machine.openV2Calls.size,
+      streamsOpen: streams.size,
+    }),
+    request(
+      request: ClientRequest,
+      token: ByteString | undefined,
+      callback: CallbackId<[ClientResponse]>,
+    ): void {
+      if (!isAccepting()) return;
+      if (!machine.takesConnections) return process.post(callback, errors.stopped);
+      // The liveness checks tell pending requests apart by this id.
+      const operation = process.host.world.nextOperationId();
+      const complete = recorder.begin(operation, machine, request, token);
+      const respond = (response: ClientResponse): void => {
+        complete(response);
+        process.post(callback, response);
+      };
+      machine.request(
+        { client: machine.number, call: requestId(0), operation, request, token, respond },
+        machine.cause,
+      );
+    },
+    /** Returns the id of a new watch stream. Its first frame must be `open`. */
+    createStream(callback: CallbackId<[StreamFrame]>): number {
+      const watches = new WatchRecorder(recorder.cluster, process.host.name);
+      const stream = machine.createLocalStream((frame) => {
+        if (frame.kind === 'response') watches.onResponse(frame.response);
+        else streams.delete(stream);
+        process.post(callback, frame);
+      });
+      streams.set(stream, watches);
+      return stream;
+    },
+    sendFrame(stream: number, frame: StreamFrame): void {
+      const watches = streams.get(stream);
+      if (watches === undefined || (frame.kind === 'request' && !isAccepting())) return;
+      if (frame.kind === 'request') watches.onRequest(frame.request);
+      if (frame.kind === 'closed') streams.delete(stream);
+      machine.frame({ stream, frame });
+    },
+  };
+}
+
+/** The gateway starts only after the member has loaded its state. */
+const stateOf = (machine: MemberProcess): MemberState => machine.requireMember().state as MemberState;
+
+function inspectionCalls(machine: MemberProcess) {
+  const { id, name, clusterId, quotaBytes, ids, electionTicks, heartbeatIntervalMs } = machine.config;
+  return {
+    config: () => ({ id, name, clusterId, quotaBytes, electionMs: electionTicks * heartbeatIntervalMs }),
+    foreignId: (node: NodeId): bigint => ids.foreign(node),
+    raftStatus: (field: keyof ServedMember['member']) => machine.requireMember()[field],
+    state() {
+      const { membership, alarms, backend, store, watches, v2, auth } = stateOf(machine);
+      return {
+        version: membership.version,
+        members: membership.list(),
+        removed: membership.removed(),
+        alarms: alarms.list('NONE'),
+        backend: {
+          sizeBytes: backend.sizeBytes,
+          sizeInUseBytes: backend.sizeInUseBytes,
+          openReaders: backend.openReaders,
+        },
+        store: {
+          currentRevision: store.currentRevision,
+          compactRevision: store.compactRevision,
+          keyCount: store.keyCount,
+        },
+        watches: {
+          syncedCount: watches.syncedCount,
+          unsyncedCount: watches.unsyncedCount,
+          victimCount: watches.victimCount,
+        },
+        v2WatcherCount: v2.watcherCount,
+        v2Stats: v2.statsJson(),
+        authStatus: { ...auth.status() },
+      };
+    },
+    backup: (token: ByteString | undefined): ErrorResponse | Uint8Array =>
+      backupRefusal(stateOf(machine), token, machine.clock.nowNs()) ?? stateOf(machine).backend.snapshot(),
+  };
+}
+
+function v2Calls(process: RemoteProcess, machine: MemberProcess, isAccepting: () => boolean) {
+  /** By the callback that announces their events. */
+  const watchers = new Map<CallbackId, V2Watcher>();
+  return {
+    requestV2(request: V2Request, callback: CallbackId<[V2AnswerData]>): void {
+      const respond = (answer: V2Answer): void =>
+        process.post(callback, answer.kind === 'error' ? errorData(answer.error) : answer);
+      if (isAccepting() && !machine.v2Request(process.host.world.nextOperationId(), request, respond))
+        respond({ kind: 'refused', reason: errors.stopped });
+    },
+    readV2(request: V2Request, onReady: CallbackId) {
+      const result = readV2(stateOf(machine).v2, request, machine.clock.wallNs());
+      if (result.kind !== 'watcher') return result.kind === 'error' ? errorData(result.error) : result;
+      watchers.set(onReady, result.watcher);
+      result.watcher.onReady = () => process.post(onReady);
+      return { kind: result.kind, startIndex: result.watcher.startIndex };
+    },
+    takeV2Event: (watcher: CallbackId) => watchers.get(watcher)?.take() ?? null,
+    isV2WatcherClosed: (watcher: CallbackId): boolean => watchers.get(watcher)?.isClosed ?? true,
+    removeV2Watcher: (watcher: CallbackId): void => watchers.get(watcher)?.remove(),
+  };
+}

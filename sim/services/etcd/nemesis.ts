@@ -1,0 +1,107 @@
+/** What etcd adds to the nemesis, and how the fault injector reaches a cluster. */
+import * as z from 'zod';
+import { type BugId, isBugId } from '../../../core/bugs.ts';
+import { failpointSites } from '../../../core/server/config.ts';
+import { type Script, until } from '../../world/script.ts';
+import { type VerbsOf, verbsOf } from '../../faults/fault.ts';
+import { checkArguments, type MachineList, type MachineRef } from '../../faults/fields.ts';
+import type { Nemesis } from '../../faults/nemesis.ts';
+import type { ClusterRequest } from './faults/context.ts';
+import { etcdFaults } from './faults/index.ts';
+import type { FaultHooks } from '../../run/fault_injector.ts';
+import type { Cluster } from './cluster.ts';
+
+/** The methods that the nemesis has in a scenario with etcd. Aiming one at another machine throws UsageError. */
+export interface EtcdVerbs extends VerbsOf<typeof etcdFaults> {
+  /** A member's commit index. It is 0 while the member is down, and for member 0. */
+  commitIndex(member: MachineRef): number;
+  /** The injected bugs that the member has from its next start on. */
+  bugsOf(member: MachineRef): readonly BugId[];
+  /** Gives the member exactly these bugs from its next start on, which models a cluster of mixed versions. */
+  version(member: MachineRef, bugs: readonly BugId[]): void;
+  /**
+   * Arms a random quarter of each member's failpoints (default: all members). Each fires with probability 1/4 per
+   * pass, as in FoundationDB's buggify. Returns how many were armed.
+   */
+  armFailpoints(members?: MachineList): number;
+  /** Disarms the failpoints that have not fired (default: of all members). */
+  disarmFailpoints(members?: MachineList): void;
+  /** Sends a request to `via` (default: a random member). Returns `ok`, the error's text, or `no answer`. */
+  admin(request: ClusterRequest, member: MachineRef, via?: MachineRef): Script<string>;
+  /** The same without waiting. Returns false if `via` does not accept requests now. */
+  ask(request: ClusterRequest, member: MachineRef, via: MachineRef): boolean;
+  /** Adds a spare to the cluster and, if that took effect, starts it. Returns the same as `admin`. */
+  addMember(member: MachineRef, how?: 'addMember' | 'addLearner'): Script<string>;
+}
+
+/** A request to change the cluster is answered within this time, or never. */
+const adminTimeoutMs = 8000;
+
+const faultVerbs = verbsOf(etcdFaults);
+const aSite = z.enum(failpointSites);
+const bugList = z.array(z.string().refine(isBugId, 'the id of an injected bug'));
+
+/** Connects a cluster to the fault injector. */
+export function faultHooksOf(cluster: Cluster): FaultHooks<EtcdVerbs> {
+  return {
+    faultContext: cluster.interventions,
+    diskPolicy: cluster.interventions.copies,
+    groupView: cluster,
+    hasTypedMessages: true,
+    verbs: (nemesis) => createVerbs(cluster, nemesis),
+  };
+}
+
+function createVerbs(cluster: Cluster, nemesis: Nemesis): EtcdVerbs {
+  const { random } = nemesis;
+  const processOf = (member: MachineRef) => cluster.interventions.machine(nemesis.machine(member));
+  const verbs: EtcdVerbs = {
+    ...faultVerbs,
+    // The fault's record cannot list the sites, because the viewer loads it without the server.
+    failpoint(member, site, skip) {
+      checkArguments('failpoint', { site }, { site: aSite });
+      return faultVerbs.failpoint.call(nemesis, member, site, skip);
+    },
+    commitIndex: (member) => (member === 0 ? 0 : cluster.commitIndex(processOf(member).number)),
+    bugsOf: (member) => processOf(member).plannedBugs,
+    version(member, bugs) {
+      checkArguments('version', { bugs }, { bugs: bugList });
+      const before = verbs.bugsOf(member);
+      for (const bug of before)
+        if (!bugs.includes(bug)) nemesis.intervene({ kind: 'switchBug', member, bug, on: false });
+      for (const bug of bugs)
+        if (!before.includes(bug)) nemesis.intervene({ kind: 'switchBug', member, bug, on: true });
+    },
+    armFailpoints(members = cluster.members) {
+      let armed = 0;
+      for (const member of nemesis.machines(members)) {
+        for (const site of failpointSites) {
+          if (!random.chance(1, 4)) continue;
+          let skip = 0;
+          while (!random.chance(1, 4)) skip++;
+          nemesis.intervene({ kind: 'failpoint', member, site, skip });
+          armed++;
+        }
+      }
+      return armed;
+    },
+    disarmFailpoints(members = cluster.members) {
+      for (const member of nemesis.machines(members)) nemesis.intervene({ kind: 'disarm', member });
+    },
+    *admin(request, member, via = random.pick(cluster.members)) {
+      const { admin } = cluster.world;
+      const call = admin.next;
+      if (!verbs.ask(request, member, via)) return 'no answer';
+      yield* until(() => admin.answer(call) !== null, adminTimeoutMs);
+      return admin.answer(call) ?? 'no answer';
+    },
+    ask: (request, member, via) => nemesis.intervene({ kind: 'admin', via, request, member }),
+    *addMember(member, how = 'addMember') {
+      checkArguments('addMember', { how }, { how: z.enum(['addMember', 'addLearner']) });
+      const answer = yield* verbs.admin(how, member);
+      if (answer === 'ok' || cluster.members.includes(nemesis.machine(member))) nemesis.restart(member);
+      return answer;
+    },
+  };
+  return verbs;
+}

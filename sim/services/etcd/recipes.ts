@@ -1,0 +1,74 @@
+/** The client recipes of docs/RECIPES.md, wrapped so that a call without `yield*` is reported with its line. */
+import * as barrier from '../../../core/client/recipes/barrier.ts';
+import * as election from '../../../core/client/recipes/election.ts';
+import * as follow from '../../../core/client/recipes/follow.ts';
+import * as lock from '../../../core/client/recipes/lock.ts';
+import * as mirror from '../../../core/client/recipes/mirror.ts';
+import * as queue from '../../../core/client/recipes/queue.ts';
+import * as session from '../../../core/client/recipes/session.ts';
+import * as stm from '../../../core/client/recipes/stm.ts';
+import { script, watchCalls } from '../../world/script.ts';
+
+/** Returns a constructor whose instances are watched. The class itself is unchanged. */
+function watchInstances<Class extends new (...args: never[]) => object>(recipe: Class): Class {
+  return new Proxy(recipe, {
+    construct: (target, args, subclass) => watchCalls(Reflect.construct(target, args, subclass) as object),
+  });
+}
+
+/** Blocks clients until it is released. */
+export const Barrier = watchInstances(barrier.Barrier);
+export type Barrier = barrier.Barrier;
+/** Lets a group of clients enter together and leave together. */
+export const DoubleBarrier = watchInstances(barrier.DoubleBarrier);
+export type DoubleBarrier = barrier.DoubleBarrier;
+/** Elects one leader among sessions. */
+export const Election = watchInstances(election.Election);
+export type Election = election.Election;
+/** Follows an election's leader. */
+export const LeaderObserver = watchInstances(election.LeaderObserver);
+export type LeaderObserver = election.LeaderObserver;
+/** Keeps a local copy of a prefix up to date. */
+export const Follower = watchInstances(follow.Follower);
+export type Follower = follow.Follower;
+/** Follows the versions of a configuration. */
+export const ConfigFollower = watchInstances(follow.ConfigFollower);
+export type ConfigFollower = follow.ConfigFollower;
+/** Follows the registered instances of a service. */
+export const ServiceView = watchInstances(follow.ServiceView);
+export type ServiceView = follow.ServiceView;
+/** Follows one host's metadata. */
+export const SelfMetadata = watchInstances(follow.SelfMetadata);
+export type SelfMetadata = follow.SelfMetadata;
+/** A lock that is held by a session. */
+export const Mutex = watchInstances(lock.Mutex);
+export type Mutex = lock.Mutex;
+/** A value that rejects writes with an outdated fencing token. */
+export const FencedRegister = watchInstances(lock.FencedRegister);
+export type FencedRegister = lock.FencedRegister;
+/** Copies a prefix and its changes. */
+export const Mirror = watchInstances(mirror.Mirror);
+export type Mirror = mirror.Mirror;
+/** A first-in, first-out queue. */
+export const Queue = watchInstances(queue.Queue);
+export type Queue = queue.Queue;
+/** A queue that is ordered by priority. */
+export const PriorityQueue = watchInstances(queue.PriorityQueue);
+export type PriorityQueue = queue.PriorityQueue;
+/** A lease that is being renewed. `openSession` creates one. */
+export const Session = watchInstances(session.Session);
+export type Session = session.Session;
+
+/** Grants a lease and begins to renew it. */
+export const openSession = script<typeof session.openSession>(function* (...args) {
+  const opened = yield* session.openSession(...args);
+  return opened.status === 'ok' ? { ...opened, value: watchCalls(opened.value) } : opened;
+}, 'openSession');
+/** Writes a version of a configuration, for `ConfigFollower`. */
+export const publish = script(follow.publish, 'publish');
+/** Puts an instance on a service's list, for as long as its session lives. */
+export const register = script(follow.register, 'register');
+/** Takes it off. */
+export const unregister = script(follow.unregister, 'unregister');
+/** Runs a transaction, again if what it read has changed. */
+export const transact = script(stm.transact, 'transact');

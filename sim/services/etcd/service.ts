@@ -1,0 +1,281 @@
+/**
+ * etcd as a service. It brings its invariants, history checkers, faults and settings to any scenario. Members
+ * exchange typed messages on the world's links, so a run needs neither TCP nor Node.
+ */
+import * as z from 'zod';
+import { emptyByteString, toText } from '../../../core/base/bytes.ts';
+import { bugIds, isBugId } from '../../../core/bugs.ts';
+import { memberLimits, membersMax } from '../../../core/limits.ts';
+import { checkInput, UsageError, wholeNumber } from '../../base/input.ts';
+import type { Nemesis } from '../../faults/nemesis.ts';
+import type { ClientPool } from '../../run/clients.ts';
+import { finalKey } from '../../run/partial_workload.ts';
+import type { Run } from '../../run/run.ts';
+import type { CompleteScenario } from '../../run/scenario.ts';
+import type { Service, ServiceContext, ServiceInstance } from '../../run/service.ts';
+import { World } from '../../run/world.ts';
+import type { Knobs, RunSummary } from '../../trace/run_info.ts';
+import { RandomStream } from '../../world/random.ts';
+import { registersOf } from './call_history.ts';
+import { withPrefix } from './client_actor.ts';
+import { clientRules } from './client_rules.ts';
+import { Cluster } from './cluster.ts';
+import { etcdFaults } from './faults/index.ts';
+import { Recovery } from './recovery.ts';
+import { judgeHistory } from './history_checks.ts';
+import { checkKnobs, drawKnobs, knobsSchema } from './knobs.ts';
+import { Duties } from './liveness.ts';
+import { type EtcdVerbs, faultHooksOf } from './nemesis.ts';
+import { reportProperties } from './report.ts';
+import type { MemberSettings, RunFacts, WorkloadClient } from './scenario.ts';
+import { Strikes } from './triggered_faults.ts';
+import { clientPrefix, type ImportedDirectory, recordOf } from './world.ts';
+
+/** Options of `etcd`. A setting that is absent has etcd's default. */
+export interface EtcdOptions extends MemberSettings {
+  /** The initial cluster size (default 3). The members are called `n1`, `n2`, ... */
+  readonly members?: number;
+  /** The smallest `--members` that the scenario makes sense with (default 1). */
+  readonly membersMin?: number;
+  /** Machines that the nemesis can add to the cluster, numbered after the members (default 0). */
+  readonly spares?: number;
+  /** While a member is down, its raft messages reach the corresponding spare (default false). */
+  readonly sparesTakeOver?: boolean;
+  /** Besides the nemesis, injects faults right after a member does something risky (default false). */
+  readonly triggeredFaults?: boolean;
+  /** Limits that differ from etcd's. With `drawn`, half of all seeds draw some (default: none). */
+  readonly knobs?: Knobs | 'drawn';
+}
+
+/** What properties read as `services.etcd`. */
+export interface EtcdState {
+  /** Counts of what has happened, for coverage goals. */
+  readonly facts: RunFacts;
+  /** The running leader of the highest term, or 0. */
+  readonly leader: number;
+  /** The keys with this prefix and their values, on the running member that has applied the most. */
+  readonly keys: (prefix?: string) => Record<string, string>;
+}
+
+/** An etcd cluster in a scenario. */
+export interface EtcdService extends Service<EtcdState, WorkloadClient, EtcdVerbs> {
+  readonly options: EtcdOptions;
+  create(context: ServiceContext): EtcdInstance;
+}
+
+/** An etcd cluster in one run. */
+export type EtcdInstance = ServiceInstance<EtcdState, WorkloadClient, EtcdVerbs>;
+
+/** A scenario with only etcd, such as those of the catalogue. */
+export type EtcdScenario = CompleteScenario<{ readonly etcd: EtcdService }>;
+
+/** The nemesis of a scenario that has etcd. */
+export type EtcdNemesis = Nemesis & EtcdVerbs;
+
+const amount = z.custom((value) => typeof value === 'number' && value >= 0, 'a number from 0');
+const limit = z.custom(
+  (value) => value === Infinity || (Number.isInteger(value) && Number(value) >= 0),
+  'a whole number from 0',
+);
+
+const optionsSchema = z
+  .strictObject({
+    members: wholeNumber(1, membersMax),
+    membersMin: wholeNumber(1, membersMax),
+    spares: wholeNumber(0, membersMax),
+    sparesTakeOver: z.boolean(),
+    triggeredFaults: z.boolean(),
+    knobs: z.union([z.literal('drawn'), knobsSchema]),
+    ...Object.fromEntries(
+      Object.keys(memberLimits).map((name) => [name, name.endsWith('Ms') ? amount : limit]),
+    ),
+    preVote: z.boolean(),
+    strictReconfiguration: z.boolean(),
+    quotaBytes: limit,
+    leaseCheckpoints: z.boolean(),
+    leaseCheckpointMs: amount,
+    persistLeaseCheckpoints: z.boolean(),
+    corruptCheckMs: amount,
+    autoCompaction: z.discriminatedUnion('mode', [
+      z.strictObject({ mode: z.literal('off') }),
+      z.strictObject({ mode: z.literal('periodic'), ms: wholeNumber(1) }),
+      z.strictObject({ mode: z.literal('revision'), revisions: wholeNumber(1) }),
+    ]),
+  })
+  .partial();
+
+/**
+ * An etcd cluster. Throws UsageError for an invalid option.
+ *
+ * @example
+ * machines: { etcd: etcd({ members: 5, snapshotCount: 100 }) }
+ */
+export function etcd(options: EtcdOptions = {}): EtcdService {
+  const {
+    members = 3,
+    membersMin = 1,
+    spares,
+    sparesTakeOver = false,
+    triggeredFaults = false,
+    knobs = {},
+    ...member
+  } = checkInput(optionsSchema, options, 'etcd()');
+  return {
+    kind: 'etcd',
+    options,
+    members,
+    membersMin,
+    ...(spares !== undefined && { spares }),
+    namePrefix: 'n',
+    // A member's raft id is its machine number, which spares the fast path a lookup for every message.
+    numberedFirst: true,
+    hasRoles: true,
+    faultsDuringBoot: true,
+    // The final reads wait for exactly as long as the cluster needs.
+    recoveryMs: 0,
+    faults: etcdFaults,
+    bugs: bugIds,
+    clientRules,
+    create({ world, worldSeed, injector, parameters, isPrimary, members: { length } }) {
+      if (!(world instanceof World))
+        throw new UsageError(
+          'etcd() was imported from a different copy of detcd than the one that runs the scenario. Run the copy that the scenario imports, for example with `npx detcd` instead of a global install.',
+        );
+      if (parameters.knobs !== undefined) checkKnobs(parameters.knobs);
+      const cluster = new Cluster(world, injector, {
+        members: length,
+        clients: isPrimary ? world.sizes.clients : 0,
+        spares: spares ?? 0,
+        sparesTakeOver,
+        bugs: new Set(parameters.bugs?.filter(isBugId)),
+        ...(parameters.imported && { imported: parameters.imported as readonly ImportedDirectory[] }),
+        member,
+        knobs:
+          parameters.knobs ??
+          (knobs === 'drawn' ? drawKnobs(new RandomStream(`${worldSeed}/knobs`), member) : knobs),
+      });
+      cluster.duties = new Duties(cluster);
+      return instanceOf(cluster, triggeredFaults);
+    },
+  };
+}
+
+/** Whether `etcd` created this service. */
+export function isEtcdService(service: Pick<Service, 'kind'>): service is EtcdService {
+  return service.kind === 'etcd';
+}
+
+/** Returns the scenario with some of its cluster's options replaced. */
+export function withEtcdOptions(scenario: EtcdScenario, options: EtcdOptions): EtcdScenario {
+  return { ...scenario, machines: { etcd: etcd({ ...scenario.machines.etcd.options, ...options }) } };
+}
+
+/** Returns the cluster of a world, for tools that look inside its members. Null if it has none. */
+export function findCluster({ world }: Pick<Run, 'world'>): Cluster | null {
+  return clusters.get(world) ?? null;
+}
+
+/** The same, but throws UsageError if there is none. */
+export function clusterOf(run: Pick<Run, 'world'>): Cluster {
+  const cluster = findCluster(run);
+  if (cluster === null) throw new UsageError('this needs a scenario that has etcd() among its machines.');
+  return cluster;
+}
+
+/** By world. Keeping the cluster out of `EtcdInstance` keeps the server's types out of the public API. */
+const clusters = new WeakMap<World, Cluster>();
+
+function instanceOf(cluster: Cluster, triggeredFaults: boolean): EtcdInstance {
+  const {
+    world,
+    interventions: { copies },
+  } = cluster;
+  const { knobs = {}, imported } = world.options;
+  const records = imported?.map(recordOf);
+  const recovery = new Recovery(cluster);
+  clusters.set(world.shared, cluster);
+  return {
+    ...faultHooksOf(cluster),
+    state: stateOf(cluster),
+    clients: clientsOf(cluster, recovery, records === undefined ? '' : clientPrefix(records)),
+    recordedOptions: {
+      ...(Object.keys(knobs).length > 0 && { knobs }),
+      ...(records && { imported: records }),
+    },
+    // The cluster version is the first thing that a new leader commits.
+    isReady: () =>
+      cluster.members.every(
+        (number) => typeof cluster.processes[number - 1]?.member?.state?.membership.version === 'string',
+      ),
+    startFaults(createNemesis) {
+      if (!triggeredFaults) return;
+      const strikes = new Strikes(createNemesis('strikes'), (script, delayNs) =>
+        world.shared.startNemesis(script, delayNs),
+      );
+      world.onMoment = (moment, member) => strikes.pass(moment, member);
+    },
+    beforeHealing: (workloadContinues) => recovery.checkQuorumAlone(workloadContinues),
+    heal: () => recovery.heal(),
+    finalReads: () => recovery.finalReads(),
+    checkHistory: () => judgeHistory(cluster, copies.safetyLostNs),
+    report: () => reportProperties(cluster, recovery.result),
+    damage: () => copies.damageReport(),
+    summarize: (summary) => summarize(cluster, summary),
+    shareWith: (further) => cluster.history.shareWith(clusterOf({ world: further }).history),
+  };
+}
+
+function clientsOf(cluster: Cluster, recovery: Recovery, prefix: string): ClientPool<WorkloadClient> {
+  return {
+    start(workload) {
+      for (const client of cluster.clients) {
+        const { workloadClient, number } = client;
+        client.start(workload(prefix === '' ? workloadClient : withPrefix(workloadClient, prefix), number));
+      }
+    },
+    finish: (windDownMs) => recovery.windDown(windDownMs),
+    hasRequested: () => recovery.hasRequested,
+    unscriptedOperations: cluster.history.unscripted,
+    history: () => registersOf(cluster.history).filter(({ input }) => input.key !== finalKey),
+  };
+}
+
+function stateOf(cluster: Cluster): EtcdState {
+  return {
+    get facts() {
+      return cluster.world.facts.facts();
+    },
+    get leader() {
+      return cluster.leader();
+    },
+    keys(prefix = '') {
+      const [newest] = cluster.processes
+        .flatMap(({ member }) => member ?? [])
+        .sort((a, b) => b.appliedIndex - a.appliedIndex);
+      const kvs = newest?.state?.store.range({ kind: 'span', low: emptyByteString, high: null }).kvs ?? [];
+      const pairs = kvs.map(({ key, value }) => [toText(key), toText(value)] as const);
+      return Object.fromEntries(pairs.filter(([key]) => key.startsWith(prefix)));
+    },
+  };
+}
+
+function summarize({ world: { facts }, processes }: Cluster, summary: RunSummary): RunSummary {
+  const { operations, messages } = summary;
+  const firedFailpoints = processes.flatMap(({ failpoints }) => failpoints.fired);
+  return {
+    ...summary,
+    operations: {
+      ok: operations.ok + facts.operations.ok,
+      fail: operations.fail + facts.operations.fail,
+      unknown: operations.unknown + facts.operations.unknown,
+    },
+    messages: {
+      sent: messages.sent + facts.sentMessages,
+      delivered: messages.delivered + facts.deliveredMessages,
+      dropped: messages.dropped + facts.lostMessages,
+    },
+    elections: summary.elections + facts.elections,
+    revision: Math.max(...processes.map(({ appliedRevision }) => appliedRevision)),
+    ...(firedFailpoints.length > 0 && { firedFailpoints }),
+  };
+}

@@ -1,0 +1,107 @@
+/** Validates the run info of a trace file, which is untrusted. */
+import * as z from 'zod';
+import { clientsMax, durationMsMax, machinesMax } from '../../core/limits.ts';
+import { arrayOf, findProblem, wholeNumber } from '../base/input.ts';
+import { msg } from '../base/message.ts';
+import { type RunInfo, TraceFormatError } from './run_info.ts';
+
+const text = z.string();
+const flag = z.boolean();
+const integer = z.int();
+const count = wholeNumber(0);
+/** A string that is printed as part of a line. */
+const name = text.refine((value) => !/\p{Cc}/u.test(value), 'a string on one line');
+
+const messageFields = { messageId: name, fields: z.object({}), message: text };
+const message = z.object(messageFields);
+
+/** A `Violation` in a file. */
+export const violationSchema = z.object({
+  ...messageFields,
+  id: name,
+  atNs: integer,
+  location: z.optional(
+    z.object({ file: name, line: count, caller: z.optional(z.object({ file: name, line: count })) }),
+  ),
+  details: arrayOf(message),
+  operations: arrayOf(integer),
+  evidence: arrayOf(integer),
+});
+
+/** A list of `ClientLoad` in a file or a link. */
+export const loadSchema = arrayOf(
+  z.object({ client: count, operations: arrayOf(z.object({ first: count, last: count, atNs: count })) }),
+);
+
+/** Other fields are allowed, because another build may have written them. */
+const runInfo = z.object({
+  build: name,
+  scenario: name,
+  sentence: text,
+  seed: name,
+  options: z.object({
+    members: wholeNumber(0, machinesMax),
+    clients: wholeNumber(0, clientsMax),
+    durationMs: wholeNumber(0, durationMsMax),
+    spares: z.optional(wholeNumber(0, machinesMax)),
+    load: loadSchema.optional(),
+    knobs: z.optional(z.record(text, integer)),
+    bugs: arrayOf(name),
+    imported: z.optional(
+      arrayOf(z.object({ member: name, cluster: name, files: count, bytes: count, crc32c: name })),
+    ),
+    source: z.optional(z.object({ file: name, crc32c: name })),
+  }),
+  interventions: arrayOf(z.object({ atNs: count, kind: name })),
+  lanes: arrayOf(
+    z.object({ kind: name, name, group: name.optional(), service: name.optional(), target: name.optional() }),
+  ),
+  verdict: z.object({
+    passed: flag,
+    checks: arrayOf(z.object({ id: name, guarantee: text, status: name, detail: z.optional(message) })),
+    violations: arrayOf(violationSchema),
+    damage: z.optional(
+      z.object({
+        mode: name,
+        members: arrayOf(z.object({ member: count, faults: arrayOf(name), copy: name })),
+        safetyLostNs: integer,
+        availabilityLost: flag,
+        expected: arrayOf(violationSchema),
+      }),
+    ),
+  }),
+  summary: z.object({
+    virtualNs: count,
+    schedulerEvents: count,
+    traceEvents: count,
+    operations: z.object({ ok: count, fail: count, unknown: count }),
+    messages: z.object({ sent: count, delivered: count, dropped: count }),
+    elections: count,
+    crashes: count,
+    revision: count,
+    firedFailpoints: z.optional(arrayOf(name)),
+  }),
+  sometimes: arrayOf(z.object({ goal: text, reached: flag })),
+  linearizations: arrayOf(z.object({ key: text, operations: arrayOf(integer) })),
+  messageTypes: z.optional(arrayOf(name)),
+  faultDescriptions: z.record(text, text).optional(),
+  unscriptedOperations: z.optional(arrayOf(integer)),
+  digest: name,
+});
+
+/**
+ * A run info out of a file, if it is one. Throws TraceFormatError. Its interventions have a time and a kind; whoever shows them lets
+ * `checkRecorded` look at the rest, for which the page's workers, which read files, would have to load the records of all faults.
+ */
+export function checkedInfo(value: unknown): RunInfo {
+  const problem = findProblem(runInfo, value);
+  if (problem === null) return value as RunInfo;
+  const { field: place, expected, found } = problem;
+  throw new TraceFormatError(
+    msg('trace/invalid-field', 'expected "{place}" in the run info to be {expected}, found {found}', {
+      place,
+      expected,
+      found,
+    }),
+  );
+}

@@ -1,0 +1,76 @@
+/** Properties and their violations. Grouping, shrinking, the fleet, the viewer and tests all go by these ids. */
+import type { StructuredMessage } from '../base/message.ts';
+
+/** Something that must hold in a run. */
+export interface Property {
+  /** A stable id, such as `raft/election-safety`. */
+  readonly id: string;
+  /** What must hold, and the source of that guarantee. Its translation is keyed by `id`. */
+  readonly guarantee: string;
+}
+
+/** A line of the user's code. */
+export interface SourceLocation {
+  /** Without machine-specific directories: `worker.ts`, or `etcd3/lib/lock.js` inside a package. */
+  readonly file: string;
+  readonly line: number;
+  /** The user's line that called it. It distinguishes the uses of an assertion helper. */
+  readonly caller?: { readonly file: string; readonly line: number };
+}
+
+/** A property that did not hold. It is plain JSON. */
+export interface Violation extends StructuredMessage {
+  /** The id of the property. */
+  readonly id: string;
+  /** Virtual time. */
+  readonly atNs: number;
+  readonly location?: SourceLocation;
+  /** The explanation, one line each. */
+  readonly details: readonly StructuredMessage[];
+  /** Ids of the client operations involved. The first is the one that cannot be explained. */
+  readonly operations: readonly number[];
+  /** Ids of the trace events that show it. */
+  readonly evidence: readonly number[];
+}
+
+/** The optional parts of a violation. */
+export type ViolationContext = Partial<Pick<Violation, 'location' | 'details' | 'operations' | 'evidence'>>;
+
+/** The outcome of checking one property. */
+export interface CheckResult extends Property {
+  /** `not promised`: it does not hold, but the system does not guarantee it under these faults. */
+  readonly status: 'passed' | 'violated' | 'unknown' | 'not promised';
+  /** How much was checked: "2,113 operations on 5 keys". */
+  readonly detail?: StructuredMessage;
+}
+
+/** What a checker of a workload returns for one property. The runner derives the status. */
+export interface PropertyReport extends Property {
+  readonly detail?: StructuredMessage;
+  readonly violations: readonly (StructuredMessage & ViolationContext & { readonly atNs: number })[];
+  /** A loss that the system does not guarantee to prevent. The run passes and reports it. */
+  readonly notPromised?: StructuredMessage;
+}
+
+/** Creates a violation of the property with this id. */
+export function createViolation(
+  id: string,
+  message: StructuredMessage,
+  atNs: number,
+  context: ViolationContext = {},
+): Violation {
+  return { details: [], operations: [], evidence: [], ...message, ...context, id, atNs };
+}
+
+/**
+ * Two violations with the same key are treated as the same bug: the same property, and the same source line
+ * and caller or, without one, the same kind of message. Field values never count, because they differ from seed to seed.
+ */
+export function violationKey({
+  id,
+  location,
+  messageId,
+}: Pick<Violation, 'id' | 'location' | 'messageId'>): string {
+  const lines = [location, location?.caller].flatMap((each) => (each ? `${each.file}:${each.line}` : []));
+  return `${id} ${lines.join(' ') || messageId}`;
+}

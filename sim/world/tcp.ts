@@ -1,0 +1,374 @@
+/**
+ * TCP over the world's links. Bytes arrive once and in order, or the connection ends.
+ *
+ *     lost, partitioned, corrupt   retransmitted after 200 ms with exponential backoff, then ETIMEDOUT (as Linux)
+ *     held                         the segment waits on the link, and later segments wait for it at the receiver
+ *     no listener                  ECONNREFUSED
+ *     the process ends             its kernel closes the connection, and resets it if more data arrives
+ *     power loss                   retransmission stops; the peer gets ECONNRESET after 2 s, as from a keep-alive
+ *     the process is paused        its kernel accepts connections and data until the window is full
+ */
+import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
+import { type DropReason, otherTraffic, type VirtualNetwork } from './network.ts';
+
+/** One end of a connection. */
+export interface TcpAddress {
+  readonly machine: number;
+  /** A number, or the path of a Unix socket. */
+  readonly port: number | string;
+}
+
+/** Why a connection failed. */
+export type TcpErrorCode = 'ECONNREFUSED' | 'ECONNRESET' | 'ETIMEDOUT';
+
+/** Receives a socket's events, each in its own callback of the process. None arrives after `close`. */
+export interface TcpHandler {
+  onConnected?(): void;
+  /** Null is the end of the stream. The bytes occupy the window until they are passed to `consume`. */
+  onData(bytes: Uint8Array | null): void;
+  onError(code: TcpErrorCode): void;
+}
+
+/** What travels on a link. */
+export interface TcpSegment {
+  readonly type: 'connect' | 'accept' | 'data' | 'close' | 'reset';
+  readonly from: number;
+  readonly to: number;
+  /** Its position in its direction, or -1 if it does not wait for earlier segments. */
+  readonly sequence: number;
+  readonly bytes: Uint8Array;
+  /** The trace event that led to it. */
+  readonly cause: number;
+}
+
+/** Connects TCP to the scheduler and the trace. `sent` and the returned numbers are trace events. */
+export interface TcpHost {
+  readonly network: VirtualNetwork;
+  nowNs(): number;
+  after(delayNs: number, task: () => void): void;
+  onSend(segment: TcpSegment): number;
+  onDeliver(segment: TcpSegment, sent: number): number;
+  onDrop(segment: TcpSegment, sent: number, reason: DropReason): void;
+}
+
+/** The process that owns some sockets. */
+export interface TcpOwner {
+  readonly machine: { readonly number: number; readonly cause: number };
+  post(callback: () => unknown, delayNs: number, cause: number): void;
+  onEnd(callback: (lostPower: boolean) => void): void;
+}
+
+/** Options of `listen`. */
+export interface ListenOptions {
+  /** Binds to 127.0.0.1, which other machines cannot reach (default false). */
+  readonly isLocal?: boolean;
+  /** The ALPN protocols that peers see, for runtimes that skip the TLS handshake (default null). */
+  readonly protocols?: readonly string[] | null;
+}
+
+/** A listening port. */
+export interface TcpListener {
+  readonly port: TcpAddress['port'];
+  close(): void;
+}
+
+interface Binding extends ListenOptions {
+  readonly sockets: TcpSockets;
+  readonly accept: (socket: TcpSocket) => TcpHandler;
+}
+
+/** A sender should wait while its peer has more unconsumed bytes than this. */
+export const tcpWindowBytes = 1024 * 1024;
+const noBytes = new Uint8Array(0);
+const segmentBytesMax = 64 * 1024;
+const loopbackNs = 50_000;
+const keepAliveNs = 2 * nsPerSecond;
+const connectRetries = { firstNs: nsPerSecond, count: 6 };
+const dataRetries = { firstNs: 200 * nsPerMs, count: 15 };
+const retryNsMax = 120 * nsPerSecond;
+
+const keyOf = ({ machine, port }: TcpAddress): string => `${machine}:${port}`;
+
+/** The ports of all machines of a world. */
+export class TcpNetwork {
+  readonly host: TcpHost;
+  /** By `machine:port`. */
+  readonly bindings = new Map<string, Binding>();
+  /** Every address that has had a listener. `isLocal` if other machines could never reach it. */
+  readonly everBound = new Map<string, TcpAddress & { readonly isLocal: boolean }>();
+  private ephemeralCount = 0;
+
+  constructor(host: TcpHost) {
+    this.host = host;
+  }
+
+  allocatePort(): number {
+    return 32_768 + (this.ephemeralCount++ % 28_000);
+  }
+
+  /** Whether the address has had a listener that the machine `from` could connect to. */
+  wasReachable(address: TcpAddress, from: number): boolean {
+    const bound = this.everBound.get(keyOf(address));
+    return bound !== undefined && (!bound.isLocal || from === address.machine);
+  }
+}
+
+/**
+ * The sockets of one process. They are closed when it ends.
+ *
+ * @example
+ * host.tcp.listen(7, (socket) => ({
+ *   onData(bytes) {
+ *     if (bytes === null) return socket.close();
+ *     socket.consume(bytes.length);
+ *     socket.write(bytes);
+ *   },
+ *   onError: () => socket.close(),
+ * }));
+ */
+export class TcpSockets {
+  readonly owner: TcpOwner;
+  readonly open = new Set<TcpSocket>();
+  private readonly tcp: TcpNetwork;
+  private readonly listeners = new Set<TcpListener>();
+
+  constructor(tcp: TcpNetwork, owner: TcpOwner) {
+    this.tcp = tcp;
+    this.owner = owner;
+    owner.onEnd((lostPower) => {
+      for (const listener of this.listeners) listener.close();
+      for (const socket of this.open) {
+        if (lostPower) socket.losePower();
+        else socket.close();
+      }
+    });
+  }
+
+  /** Listens on a port, or on an ephemeral one for 0. Returns null if the port is in use (EADDRINUSE). */
+  listen(
+    port: TcpAddress['port'],
+    accept: (socket: TcpSocket) => TcpHandler,
+    options: ListenOptions = {},
+  ): TcpListener | null {
+    const { bindings, everBound } = this.tcp;
+    const address = { machine: this.owner.machine.number, port: port === 0 ? this.tcp.allocatePort() : port };
+    const key = keyOf(address);
+    if (bindings.has(key)) return null;
+    bindings.set(key, { ...options, sockets: this, accept });
+    everBound.set(key, {
+      ...address,
+      isLocal: options.isLocal === true && everBound.get(key)?.isLocal !== false,
+    });
+    const listener: TcpListener = {
+      port: address.port,
+      close: () => {
+        if (this.listeners.delete(listener)) bindings.delete(key);
+      },
+    };
+    this.listeners.add(listener);
+    return listener;
+  }
+
+  /** Starts to connect. The socket can be written to from `onConnected` on. */
+  connect(remote: TcpAddress, handler: TcpHandler, protocols: readonly string[] | null = null): TcpSocket {
+    const local = { machine: this.owner.machine.number, port: this.tcp.allocatePort() };
+    const socket = new TcpSocket(this.tcp, this, local, remote, protocols);
+    socket.startHandshake(handler);
+    return socket;
+  }
+}
+
+/** One end of a connection, in the kernel of its machine. */
+export class TcpSocket {
+  readonly local: TcpAddress;
+  readonly remote: TcpAddress;
+  private readonly tcp: TcpNetwork;
+  /** Null if it exists only to refuse a connection. */
+  private readonly sockets: TcpSockets | null;
+  private readonly protocols: readonly string[] | null;
+  private handler: TcpHandler | null = null;
+  private peer: TcpSocket | null = null;
+  /** A closed socket still retransmits and resets. A dead one does nothing. */
+  private state: 'open' | 'closed' | 'dead' = 'open';
+  private isShutDown = false;
+  private sentCount = 0;
+  private receivedCount = 0;
+  private readonly outOfOrder = new Map<number, TcpSegment>();
+  private unconsumedBytes = 0;
+  private onWritable: (() => void) | null = null;
+
+  constructor(
+    tcp: TcpNetwork,
+    sockets: TcpSockets | null,
+    local: TcpAddress,
+    remote: TcpAddress,
+    protocols: readonly string[] | null,
+  ) {
+    this.tcp = tcp;
+    this.sockets = sockets;
+    this.local = local;
+    this.remote = remote;
+    this.protocols = protocols;
+    sockets?.open.add(this);
+  }
+
+  /** The ALPN protocols that the peer offers, or null. */
+  get peerProtocols(): readonly string[] | null {
+    return this.peer?.protocols ?? null;
+  }
+
+  /** The space that is left in the window. While it is negative, the writer should wait for `whenWritable`. */
+  get windowBytes(): number {
+    return tcpWindowBytes - this.unconsumedBytes;
+  }
+
+  /** Sends a copy of the bytes. Throws if the socket is not connected yet. */
+  write(bytes: Uint8Array): void {
+    if (this.state !== 'open' || this.isShutDown) return;
+    if (this.peer === null) throw new Error('write: the socket is not connected: wait for onConnected');
+    this.unconsumedBytes += bytes.length;
+    for (let at = 0; at < bytes.length; at += segmentBytesMax)
+      this.send('data', new Uint8Array(bytes.subarray(at, at + segmentBytesMax)));
+  }
+
+  /** Calls back once, when the window is not overfull. */
+  whenWritable(callback: () => void): void {
+    this.onWritable = callback;
+    this.wakeWriter();
+  }
+
+  /** Reports that the process has read this many bytes, which frees the peer's window. */
+  consume(count: number): void {
+    if (this.peer === null) return;
+    this.peer.unconsumedBytes -= count;
+    this.peer.wakeWriter();
+  }
+
+  /** Ends the outgoing stream. The socket still receives. */
+  shutDown(): void {
+    if (!this.isShutDown) this.send('close');
+    this.isShutDown = true;
+  }
+
+  /** Releases the socket. With `reset` the peer gets ECONNRESET instead of the end of the stream. */
+  close(how: 'close' | 'reset' = 'close'): void {
+    this.sockets?.open.delete(this);
+    this.handler = null;
+    if (this.state !== 'open') return;
+    this.state = 'closed';
+    if (this.peer === null) return;
+    // A peer that is blocked on the window would otherwise wait forever.
+    if (how === 'reset' || this.peer.onWritable !== null) this.send('reset');
+    else this.shutDown();
+  }
+
+  /** Called by `TcpSockets.connect`. */
+  startHandshake(handler: TcpHandler): void {
+    this.handler = handler;
+    this.transmit(this.createSegment('connect', -1), 0);
+  }
+
+  /** Called by `TcpSockets` when the machine crashes. */
+  losePower(): void {
+    this.state = 'dead';
+    this.tcp.host.after(keepAliveNs, () => this.transmit(this.createSegment('reset', -1, noBytes, -1), 0));
+  }
+
+  private wakeWriter(): void {
+    if (this.onWritable === null || this.windowBytes < 0) return;
+    this.sockets?.owner.post(this.onWritable, loopbackNs, -1);
+    this.onWritable = null;
+  }
+
+  private createSegment(
+    type: TcpSegment['type'],
+    sequence: number,
+    bytes: Uint8Array = noBytes,
+    cause = this.sockets?.owner.machine.cause ?? -1,
+  ): TcpSegment {
+    return { type, from: this.local.machine, to: this.remote.machine, sequence, bytes, cause };
+  }
+
+  private send(type: TcpSegment['type'], bytes?: Uint8Array, cause?: number): void {
+    if (this.state !== 'dead') this.transmit(this.createSegment(type, this.sentCount++, bytes, cause), 0);
+  }
+
+  private transmit(segment: TcpSegment, retries: number): void {
+    const { host } = this.tcp;
+    const { network } = host;
+    const { from, to } = segment;
+    if (from === to) return host.after(loopbackNs, () => this.arrive(segment, segment.cause));
+    const sent = host.onSend(segment);
+    const drop = (reason: DropReason): void => {
+      host.onDrop(segment, sent, reason);
+      this.retransmit(segment, retries);
+    };
+    const enterLink = (wasHeld: boolean): void => {
+      const passage = network.send(from, to, host.nowNs(), otherTraffic, segment.bytes.length);
+      if (passage.fate === 'drop') return drop(passage.reason);
+      // A released segment passes even if the link continues to hold others.
+      if (passage.fate === 'hold' && !wasHeld)
+        return network.hold(from, to, { release: () => enterLink(true), lose: () => drop('loss') });
+      if (passage.corrupt) return drop('corrupt');
+      host.after(passage.deliverNs - host.nowNs(), () => {
+        if (network.isOpen(from, to)) this.arrive(segment, host.onDeliver(segment, sent));
+        else drop('partition');
+      });
+    };
+    enterLink(false);
+  }
+
+  private retransmit(segment: TcpSegment, retries: number): void {
+    const { firstNs, count } = segment.type === 'connect' ? connectRetries : dataRetries;
+    this.tcp.host.after(Math.min(firstNs * (1 << retries), retryNsMax), () => {
+      const isNeeded = segment.type === 'connect' ? this.state === 'open' : this.state !== 'dead';
+      if (!isNeeded && segment.type !== 'reset') return;
+      if (retries < count) this.transmit(segment, retries + 1);
+      else this.fail('ETIMEDOUT', -1);
+    });
+  }
+
+  /** A segment of this socket has reached the remote machine. */
+  private arrive(segment: TcpSegment, event: number): void {
+    if (segment.type !== 'connect') return this.peer?.receive(segment, event);
+    const { tcp, local, remote } = this;
+    const bound = tcp.bindings.get(keyOf(remote));
+    const binding = bound?.isLocal === true && local.machine !== remote.machine ? undefined : bound;
+    const peer = new TcpSocket(tcp, binding?.sockets ?? null, remote, local, binding?.protocols ?? null);
+    [this.peer, peer.peer] = [peer, this];
+    peer.send(binding === undefined ? 'reset' : 'accept', noBytes, event);
+    peer.post(event, () => {
+      if (binding === undefined || tcp.bindings.get(keyOf(remote)) !== binding) return peer.close('reset');
+      const handler = binding.accept(peer);
+      if (binding.sockets.open.has(peer)) peer.handler = handler;
+    });
+  }
+
+  private receive(segment: TcpSegment, event: number): void {
+    if (segment.sequence < 0) return this.fail('ECONNRESET', event);
+    const { outOfOrder } = this;
+    outOfOrder.set(segment.sequence, segment);
+    for (
+      let next = outOfOrder.get(this.receivedCount);
+      next !== undefined;
+      next = outOfOrder.get(this.receivedCount)
+    ) {
+      outOfOrder.delete(this.receivedCount++);
+      const { type, bytes } = next;
+      if (type === 'reset') this.fail(this.peer?.sockets === null ? 'ECONNREFUSED' : 'ECONNRESET', event);
+      else if (this.state !== 'open') {
+        if (type !== 'close') this.send('reset', noBytes, event);
+      } else if (type === 'accept') this.post(event, () => this.handler?.onConnected?.());
+      else this.post(event, () => this.handler?.onData(type === 'data' ? bytes : null));
+    }
+  }
+
+  private fail(code: TcpErrorCode, event: number): void {
+    if (this.state === 'open') this.post(event, () => this.handler?.onError(code));
+    this.state = 'dead';
+  }
+
+  private post(cause: number, callback: () => void): void {
+    this.sockets?.owner.post(callback, 0, cause);
+  }
+}

@@ -1,0 +1,170 @@
+import { describe, expect, it } from 'vitest';
+import {
+  callback,
+  defineFault,
+  etcd,
+  type EtcdNemesis,
+  field,
+  type NemesisOptions,
+  type Scenario,
+  type Service,
+  UsageError,
+} from '../../sim/api/pure/index.ts';
+import { withDefaults } from '../../sim/api/pure/scenario.ts';
+import { openRun, runScenario } from '../../sim/run/run.ts';
+import { shrink } from '../../sim/search/shrink.ts';
+import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
+import { decodeRunFile, encodeRunFile } from '../../sim/trace/codec.ts';
+
+type Levels = Map<number, number>;
+
+const heat = defineFault({
+  kind: 'heat',
+  fields: { machine: field.machine, level: field.integer(0, 9) },
+  apply: (levels: Levels, { machine, level }) => levels.set(machine, level),
+  describe: ({ machine, level }, nameOf) => `heat ${nameOf(machine)} to ${level}`,
+  shrink: (values) => (values.level > 1 ? [{ ...values, level: values.level - 1 }] : []),
+  heal: (levels) => [...levels].filter(([, level]) => level > 0).map(([machine]) => ({ machine, level: 0 })),
+  draw: (_, { machine, random }) => ({ machine, level: random.between(1, 3) }),
+});
+
+const ovens: Service<Levels> = {
+  kind: 'oven',
+  members: 2,
+  faults: [heat],
+  create({ spawn }) {
+    spawn({ name: 'idle', start: () => ({}) });
+    const levels: Levels = new Map();
+    const check = (): boolean => [...levels.values()].every((level) => level < 5);
+    return {
+      state: levels,
+      faultContext: levels,
+      invariants: [{ id: 'oven/cool', guarantee: 'No oven overheats.', check }],
+    };
+  },
+};
+
+const requestFor = (given: Scenario, seed = 1) => ({
+  scenario: withDefaults(given, 'test'),
+  seed: String(seed),
+});
+
+/** n1 to n3 are 1 to 3, app is 4 and 5, oven is 6 and 7, spare is 8 and 9, and c1 is 10. */
+function openMixed(primary = 'etcd') {
+  const machines = { etcd: etcd(), app: callback(() => ({}), { count: 2 }), oven: ovens, spare: ovens };
+  const run = openRun({ ...requestFor({ machines, primary, clients: 1 }), interventions: [] });
+  return { run, nemesis: run.injector.createNemesis(primary, 'test') as EtcdNemesis };
+}
+
+describe('the nemesis of a mixed scenario', () => {
+  it('resolves names and records numbers', () => {
+    const { run, nemesis } = openMixed();
+    expect([nemesis.members, nemesis.peers('n2'), nemesis.machines('app')]).toEqual([
+      [1, 2, 3],
+      [1, 3],
+      [4, 5],
+    ]);
+    nemesis.isolate('app-2');
+    nemesis.cutOneWay('etcd', ['oven', 'c1', 4]);
+    nemesis.deafClient('c1');
+    expect(run.interventions).toEqual([
+      { atNs: 0, kind: 'cut', from: [5], to: [1, 2, 3, 4, 6, 7, 8, 9] },
+      { atNs: 0, kind: 'cut', from: [1, 2, 3, 4, 6, 7, 8, 9], to: [5] },
+      { atNs: 0, kind: 'cut', from: [1, 2, 3], to: [6, 7, 10, 4] },
+      { atNs: 0, kind: 'deafClient', client: 1, deaf: true },
+    ]);
+  });
+
+  it.each<[string, (nemesis: EtcdNemesis) => unknown, string?]>([
+    ['there is no machine "ap"', (nemesis) => nemesis.kill('ap')],
+    ['return 0 when there is no leader', (nemesis) => nemesis.kill(0)],
+    ['app is 2 machines', (nemesis) => nemesis.pause('app')],
+    ['app-1, which is not a machine of etcd', (nemesis) => nemesis.flood('app-1', 1)],
+    ['app-1 is not a machine of etcd', (nemesis) => nemesis.commitIndex('app-1')],
+    ['c1 is a client without a process', (nemesis) => nemesis.crash('c1')],
+    ['c1 is not a client of etcd', (nemesis) => nemesis.vanish(1), 'app'],
+    ['`only` selects raft messages', (nemesis) => nemesis.hold('app', 'etcd', ['MsgApp'])],
+    ['different disk policy', (nemesis) => nemesis.swapDisks('n1', 'app-1')],
+    ['n1, which is not a machine of oven', (nemesis) => nemesis.inject(heat, { machine: 'n1', level: 1 })],
+    [
+      '`level` to be a whole number from 0 to 9',
+      // @ts-expect-error: the compiler rejects it, too.
+      (nemesis) => nemesis.inject(heat, { machine: 6, level: 'high' }),
+    ],
+  ])('rejects: %s', (message, misuse, primary) => {
+    const { run, nemesis } = openMixed(primary);
+    expect(() => misuse(nemesis)).toThrow(UsageError);
+    expect(() => misuse(nemesis)).toThrow(message);
+    expect(run.interventions).toEqual([]);
+  });
+});
+
+describe("a service's own fault", () => {
+  const request = requestFor({
+    machines: { oven: ovens },
+    *nemesis(nemesis) {
+      nemesis.inject(heat, { machine: 'oven-1', level: 2 });
+      yield* nemesis.sleep(100);
+      nemesis.inject(heat, { machine: 'oven-2', level: 9 });
+    },
+  });
+
+  it('reaches the group that it names, and is healed', () => {
+    const { run, nemesis } = openMixed();
+    nemesis.inject(heat, { machine: 'spare-1', level: 2 });
+    expect([run.state.services['oven'], run.state.services['spare']]).toEqual([new Map(), new Map([[8, 2]])]);
+    run.finish();
+    expect(run.state.services['spare']).toEqual(new Map([[8, 0]]));
+  });
+
+  it('is replayed, and shown without its definition', () => {
+    const { info } = decodeRunFile(encodeRunFile(runScenario(request)));
+    expect(runScenario({ ...request, interventions: info.interventions }).info.digest).toBe(info.digest);
+    builtInFaults.checkRecorded(info);
+    expect(info.interventions.map((each) => builtInFaults.flag([each], info).long.message)).toEqual([
+      'heat oven-1 to 2',
+      'heat oven-2 to 9',
+    ]);
+  });
+
+  it('is shrunk', () => {
+    expect(shrink(request, { goOn: () => true }).file.info.interventions).toMatchObject([
+      { kind: 'heat', machine: 2, level: 5 },
+    ]);
+  });
+
+  it('needs a kind of its own', () => {
+    const oven = { ...ovens, faults: [{ ...heat, kind: 'crash' }] };
+    expect(() => openRun(requestFor({ machines: { oven } }))).toThrow('that kind is taken');
+  });
+});
+
+describe('the default nemesis', () => {
+  const machines = { app: callback(() => ({})), oven: ovens };
+  const faultsWith = (nemesis: NemesisOptions) =>
+    Array.from(
+      { length: 40 },
+      (_, seed) => runScenario(requestFor({ machines, nemesis }, seed)).info.interventions,
+    ).flat();
+  const kindsWith = (options: NemesisOptions) => new Set<string>(faultsWith(options).map(({ kind }) => kind));
+
+  it("injects generic faults and the services' own", () => {
+    expect(kindsWith({})).toEqual(
+      new Set('crash kill restart pause resume cut heal links disk clockDrift clockStep heat'.split(' ')),
+    );
+  });
+
+  it('keeps to the given families', () => {
+    expect(kindsWith({ faults: ['kill'] })).toEqual(new Set(['kill', 'restart']));
+    expect(kindsWith({ faults: [] })).toEqual(new Set());
+  });
+
+  it('keeps to the given machines', () => {
+    const faults = faultsWith({ machines: ['app-2'] }).filter(({ kind }) => kind !== 'heal');
+    expect(faults).not.toEqual([]);
+    for (const each of faults)
+      expect('member' in each ? [each.member] : 'from' in each ? [each.from, each.to].flat() : []).toContain(
+        2,
+      );
+  });
+});

@@ -1,0 +1,47 @@
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { mixedRegisters, registers } from '../../scenarios/api.ts';
+import { etcd, replay, run, scenario, shrink, simTest } from '../../sim/api/library.ts';
+import { project } from '../runtimes/node/project.ts';
+import { detcdHere } from '../cli/run_here.ts';
+
+const mine = scenario({
+  name: 'mine',
+  description: 'A member that answers before it has synced loses its power.',
+  machines: { etcd: etcd({ members: 1 }) },
+  clients: 1,
+  durationMs: 2000,
+  workload: registers(mixedRegisters),
+  *nemesis(nemesis) {
+    nemesis.slowDisk(yield* nemesis.untilLeader(), { syncMinMs: 100, syncMeanMs: 200 });
+    yield* nemesis.sleep(500);
+    yield* nemesis.bounce(1, 10);
+  },
+});
+
+it('a run from code is the run of the command', () => {
+  const { out } = detcdHere(
+    ...'run split-vote --seed 3 --duration 1s --members 3 --no-out --json'.split(' '),
+  );
+  expect(run('split-vote', { seed: 3, durationMs: 1000, members: 3 }).digest).toBe(JSON.parse(out).digest);
+});
+
+it('a failed run is shrunk, saved and replayed', () => {
+  const failed = run(mine, { bugs: ['self-counted-at-append'] });
+  expect([failed.passed, run(mine).passed]).toEqual([false, true]);
+  const small = shrink(failed, { timeMs: 300 });
+  expect(small.summary.traceEvents).toBeLessThan(failed.summary.traceEvents);
+  expect(replay(small)).toMatchObject({ passed: false, digest: small.digest, differences: [] });
+  const { trace } = failed.save(project({}));
+  expect(replay(trace, mine).differences).toEqual([]);
+  expect(replay(trace, { ...mine, links: { lossPer10k: 5000 } }).differences[0]).toMatch(/^first difference/);
+  expect(() => replay(join(trace, '..'))).toThrow('a scenario of your own, mine');
+});
+
+it('what is wrong with a call is told', () => {
+  expect(() => run('split-vot')).toThrow('Did you mean split-vote?');
+  expect(() => run(mine, { seeds: 3 } as object)).toThrow('unknown field `seeds`. Did you mean seed?');
+  expect(() => run(mine, { members: 0 })).toThrow('`members` to be a whole number from 1 to 51');
+  expect(() => run({ ...mine, clients: 0.5 })).toThrow('expected `clients` to be');
+  expect(() => simTest('a', { seeds: 1 }, mine)).toThrow("import simTest from 'detcd/vitest'");
+});

@@ -1,0 +1,116 @@
+/** Every scenario has the same fields, whatever its machines run. */
+import { join } from 'node:path';
+import { describe, expect, expectTypeOf, it } from 'vitest';
+import { mixedRegisters, registers } from '../../scenarios/api.ts';
+import {
+  callback,
+  type Client,
+  etcd,
+  type EtcdNemesis,
+  type EtcdState,
+  node,
+  run,
+  scenario,
+  type WorkloadClient,
+} from '../../sim/api/library.ts';
+import { runSimTest } from '../../sim/api/sim_test.ts';
+import { project } from '../runtimes/node/project.ts';
+
+const program = () => node(join(project({ 'main.cjs': 'setInterval(() => {}, 1000);' }), 'main.cjs'));
+
+describe.each([
+  ['etcd', () => etcd({ members: 1 })],
+  ['callback', () => callback(() => ({}), { count: 1 })],
+  ['node', program],
+])('a scenario of %s', (_, service) => {
+  it('has a nemesis that can kill, invariants, liveness properties, goals, a model and a check', () => {
+    let crashes = -1;
+    const { checks, interventions } = run({
+      machines: { app: service() },
+      durationMs: 1000,
+      *nemesis(nemesis) {
+        yield* nemesis.sleep(200);
+        nemesis.kill(1);
+      },
+      *workload() {},
+      model: { initial: 0, step: (state) => state },
+      always: { early: ({ nowMs }) => nowMs < 500 },
+      eventually: { late: ({ nowMs }) => nowMs > 1000 },
+      sometimes: [{ goal: 'lost power', when: ({ summary }) => (crashes = summary.crashes) > 0 }],
+      check: () => true,
+    });
+    expect([interventions.map(({ kind }) => kind), crashes]).toEqual([['kill'], 0]);
+    expect(Object.fromEntries(checks.map(({ id, status }) => [id, status]))).toMatchObject({
+      'always/early': 'violated',
+      'eventually/late': 'passed',
+      // The workload is empty, so the model has nothing to decide.
+      'history/linearizability': 'unknown',
+      'scenario/check': 'passed',
+    });
+  });
+
+  it('is shrunk by simTest, which writes a timeline and leaves the message as it is', async () => {
+    const failing = {
+      machines: { app: service() },
+      durationMs: 1000,
+      *nemesis() {},
+      check: () => 'expected "5 s", got "5000 ms"',
+    };
+    await expect(
+      runSimTest('a', { seeds: 1, shrinkMs: 100 }, failing, join(project({}), 'a.test.ts')),
+    ).rejects.toThrow(
+      /scenario\/check: expected "5 s", got "5000 ms"\n[^]*It takes no fault[^]*timeline: file:/,
+    );
+  });
+});
+
+it('injects a bug into an etcd that runs alongside a program', () => {
+  const mixed = scenario({
+    machines: { etcd: etcd(), app: program() },
+    durationMs: 5000,
+    clients: 6,
+    workload: registers({ ...mixedRegisters, keys: 1 }),
+    // One follower falls behind, so that its local reads are stale.
+    *nemesis(nemesis) {
+      const leader = yield* nemesis.untilLeader();
+      nemesis.cutOneWay([leader], nemesis.peers(leader).slice(0, 1), ['MsgApp']);
+    },
+  });
+  expect([run(mixed).passed, run(mixed, { bugs: ['local-reads'] }).passed]).toEqual([true, false]);
+});
+
+it('runs a scenario that has only a workload on etcd', () => {
+  const { passed, summary } = run({ workload: registers(mixedRegisters) }, { durationMs: 3000 });
+  expect([passed, summary.revision > 1]).toEqual([true, true]);
+});
+
+it('names an invalid option as it was written', () => {
+  expect(() => run('calm-days', { durationMs: 500 })).toThrow(
+    'expected `durationMs` to be a whole number from 1000',
+  );
+});
+
+it('reports an idle workload besides the result of the check', () => {
+  const { violations } = run({
+    machines: { a: callback(() => ({})) },
+    workload: (client) => client.sleep(1),
+    check: () => false,
+  });
+  expect(violations.map(({ id }) => id)).toEqual(['scenario/check', 'workload/not-idle']);
+});
+
+it('infers the client, the nemesis and the services from `machines`', () => {
+  scenario({
+    workload: (client) => (expectTypeOf(client).toEqualTypeOf<WorkloadClient>(), client.sleep(1)),
+    nemesis: (nemesis) => (expectTypeOf(nemesis).toEqualTypeOf<EtcdNemesis>(), nemesis.sleep(1)),
+  });
+  scenario({
+    machines: { db: etcd(), counter: callback(({ number }) => ({ count: number, onMessage() {} })) },
+    primary: 'counter',
+    workload: (client) => (expectTypeOf(client).toEqualTypeOf<Client>(), client.sleep(1)),
+    check({ services }) {
+      expectTypeOf(services.db).toEqualTypeOf<EtcdState>();
+      expectTypeOf(services.counter[0]?.program?.count).toEqualTypeOf<number | undefined>();
+    },
+  });
+});

@@ -1,0 +1,18 @@
+/** Classifies lanes. A run can mix services, so the viewer decides what to draw and offer for each lane. */
+import type { Lane } from '../../sim/base/lane.ts';
+
+/** Whether the lane is a machine of any service. Machines have the ids from 1, and the clients follow them. */
+export function isMachine({ kind }: Lane): boolean {
+  return kind === 'member' || kind === 'machine';
+}
+
+/** Whether the lane is an etcd member, which has a raft log and a store. */
+export function isEtcdMember({ kind, service = 'etcd' }: Lane): boolean {
+  return kind === 'member' && service === 'etcd';
+}
+
+/** Whether the run has clients that can send etcd requests. */
+export function hasEtcdClients(lanes: readonly Lane[]): boolean {
+  const [client, member] = [lanes.find(({ kind }) => kind === 'client'), lanes.find(isEtcdMember)];
+  return client !== undefined && member !== undefined && (client.target ?? member.group) === member.group;
+}
