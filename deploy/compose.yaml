@@ -1,4 +1,4 @@
-# A fleet on one host (docs/FLEET.md).
+# A fleet on one host (docs/how-to/fleet.md).
 name: detcd-fleet
 
 x-fleet: &fleet

@@ -1,4 +1,4 @@
-# Workers that scale, and the dashboard (docs/FLEET.md). They need the secret detcd-fleet, and the image of deploy/Dockerfile in a registry of yours.
+# Workers that scale, and the dashboard (docs/how-to/fleet.md). They need the secret detcd-fleet, and the image of deploy/Dockerfile in a registry of yours.
 apiVersion: apps/v1
 kind: Deployment
 metadata: { name: detcd-worker }

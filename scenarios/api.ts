@@ -1,4 +1,4 @@
-/** `detcd/scenario`: etcd's catalogue, workloads, byte strings, and the recipes of docs/RECIPES.md. */
+/** `detcd/scenario`: etcd's catalogue, workloads, byte strings, and the recipes of docs/reference/recipes.md. */
 export type {
   CallResult,
   MemberSettings,

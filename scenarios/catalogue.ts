@@ -9,17 +9,17 @@ import { systemStories } from './models/index.ts';
 export { catalogue };
 
 /** Those of etcd, and those of the systems that it is compared with. */
-export const allStories: readonly CompleteScenario[] = [...catalogue, ...systemStories];
+export const allScenarios: readonly CompleteScenario[] = [...catalogue, ...systemStories];
 
 /** What is found by its name alone: lessons' small stories, an empty cluster, the scripts of planted bugs. */
 export const unlisted: readonly CompleteScenario[] = [
   ...lessonScenarios,
   ...comparingLessons,
-  ...recordedScenarios(allStories),
+  ...recordedScenarios(allScenarios),
   emptyCluster,
   ...plantedBugs.flatMap(({ script }) => (script === null ? [] : [script.scenario])),
 ];
 
 export function findScenario(name: string): CompleteScenario | undefined {
-  return [...allStories, ...unlisted].find((scenario) => scenario.name === name);
+  return [...allScenarios, ...unlisted].find((scenario) => scenario.name === name);
 }

@@ -8,7 +8,7 @@ import { runScenario, type RunRequest } from '../sim/run/run.ts';
 const file = new URL('testdata/fault_schedules.jsonl', import.meta.url);
 
 type AnyRunRequest = Omit<RunRequest, 'scenario'> & { readonly scenario: { readonly name: string } };
-type Schedule = Required<Pick<RunRequest, 'knobs' | 'interventions'>>;
+type Schedule = Required<Pick<RunRequest, 'knobs' | 'faultSchedule'>>;
 
 const schedules = new Map(
   readFileSync(file, 'utf8')
@@ -35,7 +35,7 @@ export function withStoredFaults<Request extends AnyRunRequest>(request: Request
     if (process.env['DETCD_UPDATE'] !== '1')
       throw new Error(`No fault schedule is stored for "${key}". Record it with DETCD_UPDATE=1.`);
     const { info } = runScenario(request as AnyRunRequest as RunRequest);
-    schedule = { knobs: info.options.knobs ?? {}, interventions: info.interventions };
+    schedule = { knobs: info.options.knobs ?? {}, faultSchedule: info.faultSchedule };
     schedules.set(key, schedule);
     appendFileSync(file, `${JSON.stringify({ key, ...schedule })}\n`);
   }

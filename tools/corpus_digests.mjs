@@ -1,11 +1,11 @@
 // Prints the digests of the corpus as JSON: three seeds of every scenario of the catalogue, small and short, from what was compiled. It uses
 // no module of Node.js, so that any engine with its `process` can run it.
-import { allStories } from '../dist/scenarios/catalogue.js';
+import { allScenarios } from '../dist/scenarios/catalogue.js';
 import { runScenario } from '../dist/sim/run/run.js';
 
 const short = ({ machines }) => ({ members: 3, clients: 3, durationMs: 'etcd' in machines ? 6000 : 15_000 });
 const digests = {};
-for (const scenario of allStories) {
+for (const scenario of allScenarios) {
   digests[scenario.name] = ['1', '2', '3'].map(
     (seed) => runScenario({ scenario, seed, ...short(scenario) }).info.digest,
   );

@@ -1,11 +1,11 @@
-// `npm run example`: install, build, and run the first test of docs/PROGRAMS.md in runs/example, where it can be changed and run again.
+// `npm run example`: install, build, and run the first test of docs/tutorials/test-your-service.md in runs/example, where it can be changed and run again.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root, run } from './setup.mjs';
 
 await import('./build.mjs');
 const folder = join(root, 'runs', 'example');
-const blocks = readFileSync(join(root, 'docs/PROGRAMS.md'), 'utf8').matchAll(
+const blocks = readFileSync(join(root, 'docs/tutorials/test-your-service.md'), 'utf8').matchAll(
   /```ts\n\/\/ (\S+)\n([^]*?)```/g,
 );
 // Without a configuration of its own vitest would take that of the repository.

@@ -1,4 +1,4 @@
-// `npm run hunt [-- IDS] [-- --seeds N]`: hunts the planted bugs and writes what was found where the list and docs/BUGS.md come from.
+// `npm run hunt [-- IDS] [-- --seeds N]`: hunts the planted bugs and writes what was found where the list and docs/reference/known-bugs.md come from.
 import { bin, bundle, compile, install, product, requireNode, root, run, shell } from './setup.mjs';
 
 requireNode();

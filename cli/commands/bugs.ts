@@ -58,7 +58,7 @@ export function defineBugs(command: CliCommand): void {
     .option('--seeds <N>', 'runs for each bug', integer(1, 1_000_000), 200)
     .option('--jobs <J>', 'bugs at once, each in a thread', integer(1, 256), availableParallelism())
     .option('--run-limit <T>', 'end a run that takes more wall time than this (default: 2m)', parseDurationMs)
-    .option('--record <FILE>', 'write the findings as the module behind the list and docs/BUGS.md')
+    .option('--record <FILE>', 'write the findings as the module behind the list and docs/reference/known-bugs.md')
     .runs(huntBugs);
 }
 
@@ -87,7 +87,7 @@ function listBugs([extra]: readonly string[], flags: JsonFlags): number {
   print('');
   print(wrapped(galleryTotals(exhibits).message, ''));
   print(
-    '`detcd bugs run ID` shows one; runs and time: what chance needed without its script (docs/BUGS.md).',
+    '`detcd bugs run ID` shows one; runs and time: what chance needed without its script (docs/reference/known-bugs.md).',
   );
   return exitCodes.passed;
 }
@@ -169,7 +169,7 @@ function bugStory(bug: PlantedBug, script: BugScript, info: RunInfo, style: Styl
     ...part('promised', [text(bug.guarantee)]),
     ...part('the mistake', [text(bug.cause)]),
     ...part(
-      `what was done (${plural(info.interventions.length, 'intervention')}, seed ${info.seed})`,
+      `what was done (${plural(info.faultSchedule.length, 'intervention')}, seed ${info.seed})`,
       script.schedule.map((sentence, index) => wrapped(`${index + 1}. ${sentence}`, '  ')),
     ),
     ...part('what happened', seen === undefined ? [notSeen(bug, info)] : happened(seen, bug, style)),

@@ -68,7 +68,7 @@ export function defineCheck(command: CliCommand): void {
   command
     .explain(
       `Judges histories that were recorded of an etcd, or of another store: one line for each file, and a
-      total. Reads detcd's JSON lines (\`detcd run --history\`; docs/CHECKERS.md), Jepsen's etcd logs and
+      total. Reads detcd's JSON lines (\`detcd run --history\`; docs/reference/checkers.md), Jepsen's etcd logs and
       EDN maps, Porcupine's key-value logs, and folders of reports of etcd's robustness suite
       (client-N/operations.json, watch.json). JSON lines of a recipe are judged as that recipe. FILE may
       be packed with gzip; - is the standard input. If one can't be judged, the others are all the same.

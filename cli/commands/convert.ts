@@ -36,7 +36,7 @@ export function defineConvert(command: CliCommand): void {
       the end of its name.
 
       JSON lines have every event with its arguments by name, and can be converted back to the same trace
-      (docs/TRACE.md).`,
+      (docs/reference/trace.md).`,
     )
     .arguments('<TRACE> <FILE>')
     .json()

@@ -78,7 +78,7 @@ function headDifferences(a: RunInfo, b: RunInfo): string[] {
   for (const option of ['members', 'clients', 'load', 'imported', 'source'] as const) {
     say(option, shown(a.options[option]), shown(b.options[option]));
   }
-  const [left, right] = [a.interventions, b.interventions];
+  const [left, right] = [a.faultSchedule, b.faultSchedule];
   const at = left.findIndex((one, i) => JSON.stringify(one) !== JSON.stringify(right[i]));
   const first = at < 0 && right.length > left.length ? left.length : at;
   const told = (list: typeof left, info: RunInfo): string => {

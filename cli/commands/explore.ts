@@ -230,7 +230,7 @@ function guidedBy(flags: ExploreFlags, name: string): number {
       print('');
       print(style(`VIOLATED  ${found?.id ?? ''}`, 'red'));
       print(wrapped(found === undefined ? '' : locatedMessage(found), '  '));
-      print(`  seed ${info.seed}, ${plural(info.interventions.length, 'intervention')}`);
+      print(`  seed ${info.seed}, ${plural(info.faultSchedule.length, 'intervention')}`);
       const path = traces.get(signature);
       if (path !== undefined) print(`  again   ${replayingLine(path, info, { scenario: name })}`);
     }

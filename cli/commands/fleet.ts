@@ -71,7 +71,7 @@ export function defineFleet(command: CliCommand): void {
   command
     .explain(
       `Seeds around the clock, on as many machines as there are: each seed counts once, each failure is
-      told once (docs/FLEET.md).`,
+      told once (docs/how-to/fleet.md).`,
     )
     .option(
       '--db <URL|FOLDER>',

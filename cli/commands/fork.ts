@@ -1,7 +1,7 @@
 /** `detcd fork`: a run that is as it was until a virtual time, and goes on otherwise from there. */
 import { failpointSites } from '../../core/server/config.ts';
 import { type RunRequest, runScenario } from '../../sim/run/run.ts';
-import type { Intervention } from '../../sim/faults/intervention.ts';
+import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { type Fork, ForkError, forkRun, type Rest } from '../../sim/search/timeline.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
@@ -36,7 +36,7 @@ const example = `'{"kind":"crash","member":2,"mode":"drop"}'`;
 
 interface ForkFlags extends RunFlags, TraceFlags, OutputFlags {
   readonly at: { readonly text: string; readonly ns: number };
-  readonly intervene?: readonly string[];
+  readonly inject?: readonly string[];
   readonly rest: Rest;
   readonly name?: string;
 }
@@ -53,7 +53,7 @@ export function defineFork(command: CliCommand): void {
     .requiredOption('--at <T>', 'virtual time of the fork, such as 12.5s or 800ms', parseForkTime)
     .option(
       '--intervene <JSON>',
-      `a fault from docs/FAULTS.md, such as ${example}, at T or at its "atMs" (repeatable)`,
+      `a fault from docs/reference/faults.md, such as ${example}, at T or at its "atMs" (repeatable)`,
       repeated,
     )
     .addOption(
@@ -72,13 +72,13 @@ export function defineFork(command: CliCommand): void {
 }
 
 function runFork(run: string, flags: ForkFlags): number {
-  const { at, rest, name = `fork-${at.text}`, intervene = [] } = flags;
+  const { at, rest, name = `fork-${at.text}`, inject = [] } = flags;
   const atNs = at.ns;
   const request = runMeant('fork', run, flags);
-  const interventions = interventionsOf(intervene, request, atNs);
+  const faultSchedule = interventionsOf(inject, request, atNs);
   const original = runScenario(request);
-  const file = forked(request, original.info, { atNs, rest, interventions });
-  return finish(flags, namesGiven(run, flags), original, file, { atNs, name, given: interventions });
+  const file = forked(request, original.info, { atNs, rest, faultSchedule });
+  return finish(flags, namesGiven(run, flags), original, file, { atNs, name, given: faultSchedule });
 }
 
 function parseForkTime(text: string): ForkFlags['at'] {
@@ -97,7 +97,7 @@ function interventionsOf(
   texts: readonly string[],
   { scenario, members, clients }: RunRequest,
   atNs: number,
-): readonly Intervention[] {
+): readonly ScheduledFault[] {
   const list = texts.map((json) => {
     const { atMs, ...given } = objectIn(json);
     if (atMs === undefined) return { atNs, ...given };
@@ -105,28 +105,28 @@ function interventionsOf(
       throw new UsageError(`detcd fork: --intervene: expected atMs to be virtual milliseconds in ${json}.`);
     return { ...given, atNs: Math.round(atMs * 1_000_000) };
   });
-  let interventions: readonly Intervention[];
+  let faultSchedule: readonly ScheduledFault[];
   try {
-    interventions = faultsOf(scenario).parseSchedule(list, layoutOf(scenario, { members, clients }).lanes);
+    faultSchedule = faultsOf(scenario).parseSchedule(list, layoutOf(scenario, { members, clients }).lanes);
   } catch (error) {
     if (error instanceof UsageError) throw new UsageError(`detcd fork: --intervene: ${error.message}`);
     throw error;
   }
-  checkSites(interventions);
-  return interventions;
+  checkSites(faultSchedule);
+  return faultSchedule;
 }
 
 /** What made no sense when its time came was not recorded: the crash of a member that is down, a disk fault that the atlas refuses. */
-function withoutEffect(given: readonly Intervention[], { interventions }: RunInfo): readonly Intervention[] {
+function withoutEffect(given: readonly ScheduledFault[], { faultSchedule }: RunInfo): readonly ScheduledFault[] {
   // Whatever the order in which a person named the fields.
-  const shown = (each: Intervention): string =>
+  const shown = (each: ScheduledFault): string =>
     JSON.stringify(Object.entries(each).toSorted(([a], [b]) => (a < b ? -1 : 1)));
-  const done = new Set(interventions.map(shown));
+  const done = new Set(faultSchedule.map(shown));
   return given.filter((each) => !done.has(shown(each)));
 }
 
-function checkSites(interventions: readonly Intervention[]): void {
-  for (const each of interventions) {
+function checkSites(faultSchedule: readonly ScheduledFault[]): void {
+  for (const each of faultSchedule) {
     if (each.kind !== 'failpoint' || failpointSites.some((site) => site === each.site)) continue;
     const hint = hintFor(each.site, failpointSites, `Known: ${failpointSites.join(', ')}.`);
     throw new UsageError(`detcd fork: --intervene: there is no failpoint "${each.site}". ${hint}`);
@@ -150,7 +150,7 @@ function objectIn(json: string): Readonly<Record<string, unknown>> {
 
 function forked(request: RunRequest, original: RunInfo, fork: Fork): RunFile {
   // What the scenario's script did is recorded now; a run from a list has its list.
-  const recorded = original.interventions;
+  const recorded = original.faultSchedule;
   try {
     return forkRun(request, recorded, fork);
   } catch (error) {
@@ -168,7 +168,7 @@ function finish(
     atNs,
     name,
     given,
-  }: { readonly atNs: number; readonly name: string; readonly given: readonly Intervention[] },
+  }: { readonly atNs: number; readonly name: string; readonly given: readonly ScheduledFault[] },
 ): number {
   const { scenario, seed, options, verdict } = file.info;
   const written = saveRun(file, flags, [scenario, seed, ...options.bugs, name]);

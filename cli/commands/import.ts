@@ -165,7 +165,7 @@ const openingNs = 900_000_000;
 
 /** Starts the members in a world of their own, until each has applied what its log knows to be committed. */
 function openDirectories(request: RunRequest, imports: readonly ImportedMember[]): Opening {
-  const run = openRun({ ...request, interventions: [] });
+  const run = openRun({ ...request, faultSchedule: [] });
   const { processes, world } = clusterOf(run);
   const opened: OpenedMember[] = [];
   for (let atNs = stepNs; atNs <= openingNs && opened.length < imports.length; atNs += stepNs) {

@@ -38,7 +38,7 @@ export function defineRun(command: CliCommand): void {
     .explain(
       `Runs one scenario from a seed, checks every guarantee, and writes the trace and a timeline page.
       SCENARIO is a name (\`detcd list\`) or a file of your own, such as ./my-scenario.ts, whose default
-      export is a Scenario (docs/SWARM.md).`,
+      export is a Scenario (docs/how-to/swarm.md).`,
     )
     .argument('<SCENARIO>')
     .addOptions([...runOptions(), ...outputOptions('SCENARIO-SEED'), historyOption()])

@@ -1,7 +1,7 @@
 /** `detcd shrink`: its flags and its report. The search itself is in sim/search/shrink.ts. */
 import { availableParallelism } from 'node:os';
 import { printError } from '../../core/serve/host/printing.ts';
-import { isWord } from '../../sim/faults/intervention.ts';
+import { isAnnotation } from '../../sim/faults/schedule.ts';
 import { activeClients, type ShrinkCase } from '../../sim/search/candidates.ts';
 import { shrink, ShrinkError, type Shrunk } from '../../sim/search/shrink.ts';
 import { leftInWords, loadCalls } from '../../sim/search/shrunk_words.ts';
@@ -166,13 +166,13 @@ function outcomeText({ exhausted, accepted }: Shrunk): string {
 }
 
 function sizes(from: ShrinkCase) {
-  const interventions = from.interventions.filter((each) => !isWord(each)).length;
+  const faultSchedule = from.faultSchedule.filter((each) => !isAnnotation(each)).length;
   const { members, durationMs } = from;
-  return { members, clients: activeClients(from).length, durationMs, interventions };
+  return { members, clients: activeClients(from).length, durationMs, faultSchedule };
 }
 
 function sizeText(from: ShrinkCase): string {
-  const { members, clients, durationMs, interventions } = sizes(from);
+  const { members, clients, durationMs, faultSchedule } = sizes(from);
   const world = `${plural(members, 'member')}, ${plural(clients, 'client')}`;
-  return `${plural(interventions, 'intervention')}, ${world}, ${durationMs / 1000} s`;
+  return `${plural(faultSchedule, 'intervention')}, ${world}, ${durationMs / 1000} s`;
 }

@@ -135,7 +135,7 @@ const remedies: readonly (readonly [code: RegExp, words: string])[] = [
   [/^28/, 'Check the user and the password.'],
   [
     /^42501/,
-    'The user needs CREATE on the database to make a fleet, and rights on its two schemas to use it (docs/FLEET.md).',
+    'The user needs CREATE on the database to make a fleet, and rights on its two schemas to use it (docs/how-to/fleet.md).',
   ],
   [
     /^53100/,

@@ -112,7 +112,7 @@ function infoOf(
     sentence: `A recorded history, judged as ${model}.`,
     seed: '0',
     options: { members: 0, clients: lanes.length - 1, durationMs: Math.ceil(virtualNs / 1e6), bugs: [] },
-    interventions: [],
+    faultSchedule: [],
     lanes,
     verdict: {
       passed: verdict === 'linearizable',

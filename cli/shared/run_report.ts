@@ -13,7 +13,7 @@ export function report(info: RunInfo, style: Style): string {
   const out: string[] = [];
   const title = `${info.scenario}  seed ${info.seed}  ${sizesOf(info).join('  ')}`;
   out.push(style(title, 'bold'), style(wrapped(info.sentence, ''), 'dim'), '');
-  const lost = verdict.checks.filter(({ status }) => status === 'not promised').length;
+  const lost = verdict.checks.filter(({ status }) => status === 'not guaranteed').length;
   const time = `${seconds(summary.virtualNs)} of virtual time`;
   out.push(
     !verdict.passed
@@ -79,7 +79,7 @@ function numbers(info: RunInfo): string[] {
   return [
     `  operations  ${grouped(total)}: ${grouped(operations.ok)} ok, ${grouped(operations.fail)} refused, ${grouped(operations.unknown)} unknown${revision > 0 ? `; revision ${grouped(revision)}` : ''}`,
     `  messages    ${grouped(messages.sent)} sent, ${grouped(messages.delivered)} delivered, ${grouped(messages.dropped)} lost`,
-    `  trouble     ${plural(info.interventions.length, 'intervention')}, ${plural(info.summary.crashes, 'crash', 'crashes')}${elections > 0 ? `, ${plural(elections, 'election')}` : ''}`,
+    `  trouble     ${plural(info.faultSchedule.length, 'intervention')}, ${plural(info.summary.crashes, 'crash', 'crashes')}${elections > 0 ? `, ${plural(elections, 'election')}` : ''}`,
     `  events      ${grouped(info.summary.traceEvents)} in the trace, digest ${info.digest}`,
   ];
 }
@@ -109,7 +109,7 @@ const marks = {
   passed: ['ok  ', 'green'],
   violated: ['FAIL', 'red'],
   unknown: ['??  ', 'yellow'],
-  'not promised': ['lost', 'yellow'],
+  'not guaranteed': ['lost', 'yellow'],
 } as const;
 
 function checks(info: RunInfo, style: Style): string[] {

@@ -38,6 +38,6 @@ test('the CLI finds the bug, shrinks it to two rotations and writes a timeline',
   expect(replay(join(cwd, 'shrunk/trace.detcd'), logins)).toMatchObject({
     differences: [],
     violations: [{ id: property }],
-    interventions: [{ kind: 'rotateKey' }, { kind: 'rotateKey' }],
+    faultSchedule: [{ kind: 'rotateKey' }, { kind: 'rotateKey' }],
   });
 });

@@ -3,7 +3,7 @@ import type { EtcdScenario } from '../../sim/services/etcd/service.ts';
 
 /**
  * A bug that somebody really had, or could have had: what people are to know of it, and the script that shows it. Its switch is in
- * core/bugs.ts; docs/BUGS.md, `detcd bugs` and the page's gallery are made from this record and from what the last hunt found.
+ * core/bugs.ts; docs/reference/known-bugs.md, `detcd bugs` and the page's gallery are made from this record and from what the last hunt found.
  */
 export interface PlantedBug {
   /** Lower-case words joined by '-': what `--bug` takes. */

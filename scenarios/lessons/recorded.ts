@@ -3,12 +3,12 @@
  * to the random nemesis or the triggered faults do not affect them. The seed still selects message delays and
  * client operations.
  *
- * To add one, copy `interventions` and `options.knobs` from the output of `detcd run --json`.
+ * To add one, copy `faultSchedule` and `options.knobs` from the output of `detcd run --json`.
  */
 import { nsPerMs } from '../../core/limits.ts';
 import type { CompleteScenario } from '../../sim/run/scenario.ts';
 import { etcd, isEtcdService } from '../../sim/services/etcd/service.ts';
-import type { Intervention } from '../../sim/faults/intervention.ts';
+import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import type { Knobs } from '../../sim/trace/run_info.ts';
 
 interface Recording {
@@ -16,7 +16,7 @@ interface Recording {
   /** The random scenario that was recorded. It supplies the workload and the checks. */
   readonly source: string;
   readonly knobs?: Knobs;
-  readonly faults: readonly Intervention[];
+  readonly faults: readonly ScheduledFault[];
 }
 
 /** Builds a scenario for each recording. Throws if a recording's source is not in `sources`. */
@@ -40,7 +40,7 @@ export function recordedScenarios(sources: readonly CompleteScenario[]): Complet
         for (const { atNs, ...fault } of faults) {
           if (atNs > nowNs) yield* story.sleep((atNs - nowNs) / nsPerMs);
           nowNs = atNs;
-          story.intervene(fault);
+          story.inject(fault);
         }
       },
     };

@@ -1,4 +1,4 @@
-/** Stories of systems that etcd is compared with: their programs run in the same world (docs/SYSTEMS.md). */
+/** Stories of systems that etcd is compared with: their programs run in the same world (docs/tutorials/write-a-protocol.md). */
 import type { ModelScenario } from './model_scenario.ts';
 import { multiraftStories } from './multiraft_stories.ts';
 import { redisStories } from './redis_stories.ts';

@@ -295,7 +295,7 @@ function judgeLists(level: string) {
         ? check
         : {
             ...check,
-            notPromised: msg('multiraft/allowed-anomaly', '{name}: {anomaly}', {
+            notGuaranteed: msg('multiraft/allowed-anomaly', '{name}: {anomaly}', {
               name: told[0].name,
               anomaly: told[0].description,
             }),

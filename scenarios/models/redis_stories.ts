@@ -171,7 +171,7 @@ function judgeWrites(
       detail: msg('redis/all-present', 'all {writes} are there', { writes: writes.length }),
       violations: sentences.map((sentence) => ({ ...sentence, atNs: observed.healedNs })),
     };
-    return [lost.length > wrong.length ? { ...check, notPromised: told(lost, writes.length) } : check];
+    return [lost.length > wrong.length ? { ...check, notGuaranteed: told(lost, writes.length) } : check];
   };
 }
 

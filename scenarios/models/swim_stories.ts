@@ -169,7 +169,7 @@ function whoIsBuried(observed: Observed): PropertyReport {
   if (falseAlarms === 0) return plain;
   return {
     ...plain,
-    notPromised: msg(
+    notGuaranteed: msg(
       'swim/unreachable-declared-dead',
       '{times} times a machine was taken for dead that only could not be reached',
       { times: falseAlarms },

@@ -265,11 +265,11 @@ function staleReads({ notes }: Observed): readonly PropertyReport[] {
 function legal(
   count: StructuredMessage,
   cases: readonly StructuredMessage[],
-): Pick<PropertyReport, 'notPromised'> {
+): Pick<PropertyReport, 'notGuaranteed'> {
   const [first] = cases;
   return first === undefined
     ? {}
-    : { notPromised: msg('zookeeper/example', '{count}: {first}', { count, first }) };
+    : { notGuaranteed: msg('zookeeper/example', '{count}: {first}', { count, first }) };
 }
 
 /** It shows now and then, or the story has lost its point. */
@@ -278,7 +278,7 @@ function shows(
   judge: (observed: Observed) => readonly PropertyReport[],
 ): Pick<ModelScenario, 'check' | 'sometimes'> {
   const isLost = (observed: Observed): boolean =>
-    judge(observed).some(({ notPromised }) => notPromised !== undefined);
+    judge(observed).some(({ notGuaranteed }) => notGuaranteed !== undefined);
   return { check: judge, sometimes: [{ goal, when: (observed) => isLost(observed) }] };
 }
 
@@ -425,7 +425,7 @@ function locks({ notes, healedNs }: Observed): readonly PropertyReport[] {
       guarantee: 'It does if whoever waits watches only the node before its own.',
       detail: msg('zookeeper/woken', '{woken} woken by each release', { woken: each }),
       violations: [],
-      ...(woken > 1.5 * releases ? { notPromised: herd } : {}),
+      ...(woken > 1.5 * releases ? { notGuaranteed: herd } : {}),
     },
   ];
 }

@@ -1,6 +1,6 @@
 /**
  * The planted bugs as people see them: in the order of their codes, each with what the last hunt needed to find it. `detcd bugs`, the page's
- * gallery and docs/BUGS.md show the same.
+ * gallery and docs/reference/known-bugs.md show the same.
  */
 import { type Finding, type Hunted, medianRuns } from '../../scenarios/bugs/hunt.ts';
 import { hunted } from '../../scenarios/bugs/hunted.ts';
@@ -82,7 +82,7 @@ export function galleryTotals(exhibits: readonly Exhibit[]): StructuredMessage {
   });
 }
 
-/** docs/BUGS.md, as it must be for the registry, the scripts and the last hunt. */
+/** docs/reference/known-bugs.md, as it must be for the registry, the scripts and the last hunt. */
 export function bugsDocument(): string {
   const exhibits = gallery();
   return `${[intro(exhibits), table(exhibits), ...exhibits.map(chapter), notPlanted()].filter((part) => part !== '').join('\n\n')}\n`;

@@ -7,7 +7,7 @@
 import * as z from 'zod';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { checkInput, UsageError, wholeNumber } from '../base/input.ts';
-import type { Intervention } from '../faults/intervention.ts';
+import type { ScheduledFault } from '../faults/schedule.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { Machines, Scenario } from '../run/scenario.ts';
 import { shrink as shrinkRequest } from '../search/shrink.ts';
@@ -77,7 +77,7 @@ export interface Run {
   readonly violations: readonly Violation[];
   readonly checks: readonly CheckResult[];
   /** Its faults, in order. */
-  readonly interventions: readonly Intervention[];
+  readonly faultSchedule: readonly ScheduledFault[];
   readonly summary: RunSummary;
   /** Over all its events, 16 hex digits: two runs with one digest are the same run. */
   readonly digest: string;
@@ -169,10 +169,10 @@ interface Made {
 const made = new WeakMap<Run, Made>();
 
 function resultOf<More extends object>(file: RunFile, { scenario, source }: Chosen, more: More): Run & More {
-  const { verdict, interventions, summary, digest } = file.info;
+  const { verdict, faultSchedule, summary, digest } = file.info;
   const { passed, violations, checks } = verdict;
   const save = (folder: string): WrittenFiles => writeRunFiles(folder, file);
-  const result = { passed, violations, checks, interventions, summary, digest, save, ...more };
+  const result = { passed, violations, checks, faultSchedule, summary, digest, save, ...more };
   made.set(result, {
     file,
     request: { scenario, ...(source && { source }), ...recordedRequest(file.info) },

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { packageRoot } from '../../core/serve/config/package_root.ts';
-import { type Intervention } from '../faults/intervention.ts';
+import { type ScheduledFault } from '../faults/schedule.ts';
 import { decodeRunFile, encodeRunFile, looksLikeLines, type RunFile } from '../trace/codec.ts';
 import { leakWords } from '../runtimes/node/protocol.ts';
 import { firstDifference } from '../trace/trace.ts';
@@ -118,13 +118,13 @@ export function eventWords(file: RunFile, index: number): string {
       return name === undefined ? whole : ` type=${name}`;
     },
   );
-  if (trace.kinds[index] !== Kind.intervene) return told;
-  const action = builtInFaults.actionIn(trace.text(index, argument('intervene', 'text')));
+  if (trace.kinds[index] !== Kind.fault) return told;
+  const action = builtInFaults.actionIn(trace.text(index, argument('fault', 'text')));
   if (action === null) return told;
   const place = told.slice(0, told.indexOf(' intervene'));
   return `${place}: ${builtInFaults.describe(action, info).message}`;
 }
 
-export function interventionWords(intervention: Intervention, info: RunInfo): string {
+export function interventionWords(intervention: ScheduledFault, info: RunInfo): string {
   return builtInFaults.describeTimed(intervention, info).message;
 }

@@ -62,7 +62,7 @@ export function recordedRequest(info: RunInfo): Omit<RunRequest, 'scenario'> {
     durationMs,
     bugs,
     knobs,
-    interventions: info.interventions,
+    faultSchedule: info.faultSchedule,
     ...(load === undefined ? {} : { load }),
   };
 }

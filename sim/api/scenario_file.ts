@@ -121,7 +121,7 @@ function required(path: string, module: string): { readonly default?: unknown } 
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ERR_REQUIRE_ASYNC_MODULE')
       throw new UsageError(`${path}: awaits at its top level; a scenario has nothing to wait for there.`);
-    const help = /'detcd'/.test(String(error)) ? ' Install detcd beside it (docs/INSTALL.md says how).' : '';
+    const help = /'detcd'/.test(String(error)) ? ' Install detcd beside it (docs/how-to/install.md says how).' : '';
     throw new UsageError(`${path}: can't load it: ${failureReason(error)}.${help}`);
   }
 }

@@ -5,7 +5,7 @@ import { pathToFileURL } from 'node:url';
 import * as z from 'zod';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { checkInput, plainFunction, UsageError, wholeNumber } from '../base/input.ts';
-import { isWord } from '../faults/intervention.ts';
+import { isAnnotation } from '../faults/schedule.ts';
 import { fullySimulated } from '../run/process.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { CompleteScenario, Machines, Scenario } from '../run/scenario.ts';
@@ -237,7 +237,7 @@ function explainFailure(request: RunRequest, file: RunFile, { shrinkMs = 10_000 
     checks,
   } = file.info.verdict;
   if (violation === undefined) {
-    const undecided = checks.filter(({ status }) => status !== 'passed' && status !== 'not promised');
+    const undecided = checks.filter(({ status }) => status !== 'passed' && status !== 'not guaranteed');
     return [
       ...undecided.map(({ id, status, detail }) => `${id}: ${status} ${detail?.message ?? ''}`),
       writeTimeline(file),
@@ -265,7 +265,7 @@ function shrinkFailure(
   try {
     const { file, before, after, violation } = shrink(request, { goOn: () => performance.now() < untilMs });
     const [had = 0, needs = 0] = [before, after].map(
-      ({ interventions }) => interventions.filter((each) => !isWord(each)).length,
+      ({ faultSchedule }) => faultSchedule.filter((each) => !isAnnotation(each)).length,
     );
     const steps = leftInWords(file, after);
     const omitted = steps.splice(stepsShownMax).length;

@@ -54,7 +54,7 @@ const clockDrift = fault('clockDrift', { member: aMachine, ppm: wholeNumber(-dri
   verbs: {
     /** The member's clock runs too fast by so many parts per million, too slow if negative (up to 500,000 either way); 0 ends it. */
     clockDrift(this: VerbHost, member: MachineRef, ppm: number): void {
-      this.intervene({ kind: 'clockDrift', member, ppm });
+      this.inject({ kind: 'clockDrift', member, ppm });
     },
   },
   menu(target) {
@@ -89,7 +89,7 @@ const clockFreeze = fault('clockFreeze', { member: aMachine })({
   verbs: {
     /** The member's clock stands still while its process goes on: no timer falls due, until `thawClock`. */
     freezeClock(this: VerbHost, member: MachineRef): void {
-      this.intervene({ kind: 'clockFreeze', member });
+      this.inject({ kind: 'clockFreeze', member });
     },
   },
   menu(target) {
@@ -115,7 +115,7 @@ const clockThaw = fault('clockThaw', { member: aMachine })({
   line: (action) => `thawClock(${action.member})`,
   verbs: {
     thawClock(this: VerbHost, member: MachineRef): void {
-      this.intervene({ kind: 'clockThaw', member });
+      this.inject({ kind: 'clockThaw', member });
     },
   },
   menu(target) {
@@ -164,7 +164,7 @@ const clockStep = fault('clockStep', {
     /** Sets the member's time of day forward, or back if negative. Its monotonic time, and with it its timers, go on as they were. */
     clockStep(this: VerbHost, member: MachineRef, ms: number): void {
       checkArguments('clockStep', { ms }, { ms: stepMs });
-      this.intervene({ kind: 'clockStep', member, byNs: Math.round(ms * nsPerMs) });
+      this.inject({ kind: 'clockStep', member, byNs: Math.round(ms * nsPerMs) });
     },
   },
   menu(target) {

@@ -189,12 +189,12 @@ const disruptions: readonly Disruption[] = [
     start(nemesis, victim, targets) {
       const change = (settings: Partial<LinkParameters>): void => {
         if (nemesis.others(...targets).length === 0) {
-          nemesis.intervene({ kind: 'links', ...nemesis.usualLinks, ...settings });
+          nemesis.inject({ kind: 'links', ...nemesis.usualLinks, ...settings });
           return;
         }
         // Links between machines that are not targets must stay as they are.
-        nemesis.intervene({ kind: 'link', from: [victim], to: neighbours(nemesis, victim), settings });
-        nemesis.intervene({ kind: 'link', from: neighbours(nemesis, victim), to: [victim], settings });
+        nemesis.inject({ kind: 'link', from: [victim], to: neighbours(nemesis, victim), settings });
+        nemesis.inject({ kind: 'link', from: neighbours(nemesis, victim), to: [victim], settings });
       };
       change(nemesis.random.pick(badLinks));
       return () => change({});

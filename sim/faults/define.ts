@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { checkInput, syncFunction } from '../base/input.ts';
 import { type StructuredMessage, verbatim } from '../base/message.ts';
-import type { AnyAction, AnyFault, DrawOptions, NameOf } from './fault.ts';
+import type { AnyAction, AnyFaultType, DrawOptions, NameOf } from './fault.ts';
 import type { Fields, ValuesOf } from './fields.ts';
 
 /** The definition of a fault. `Context` is the `faultContext` of the service's instance. */
@@ -24,7 +24,7 @@ export interface FaultDefinition<Kind extends string, Of extends Fields, Context
 }
 
 /** A fault for a service's `faults` and for `nemesis.inject`. */
-export interface CustomFault<Kind extends string = string, Of extends Fields = Fields> extends AnyFault {
+export interface CustomFault<Kind extends string = string, Of extends Fields = Fields> extends AnyFaultType {
   readonly kind: Kind;
   readonly fields: Of;
 }

@@ -129,7 +129,7 @@ const disk = fault('disk', {
       change: { readonly syncMinMs: number; readonly syncMeanMs: number; readonly under?: string },
     ): void {
       checkInput(latencyChange, change, 'slowDisk');
-      this.intervene({
+      this.inject({
         kind: 'disk',
         member,
         syncMinNs: Math.round(change.syncMinMs * nsPerMs),
@@ -237,7 +237,7 @@ function setSwitches(nemesis: VerbHost, member: MachineRef, faults: DiskFaultSet
   const chances = [faults.bitRotPer10k, faults.misdirectPer10k, faults.staleReadPer10k];
   const media = chances.some((chance) => (chance ?? 0) > 0);
   const where = media ? { mediaUnder: nemesis.mediaFolder(member), ...faults } : faults;
-  return nemesis.intervene({ kind: 'diskFaults', member, faults: faultSettings(where) });
+  return nemesis.inject({ kind: 'diskFaults', member, faults: faultSettings(where) });
 }
 
 const diskFaults = fault('diskFaults', { member: aMachine, faults: switches })({
@@ -321,7 +321,7 @@ const diskStall = fault('diskStall', { member: aMachine })({
   verbs: {
     /** From now on no sync of the member completes, until `releaseDisk`. */
     stallDisk(this: VerbHost, member: MachineRef): boolean {
-      return this.intervene({ kind: 'diskStall', member });
+      return this.inject({ kind: 'diskStall', member });
     },
   },
   menu(target) {
@@ -352,7 +352,7 @@ const diskRelease = fault('diskRelease', { member: aMachine })({
   line: (action) => `releaseDisk(${action.member})`,
   verbs: {
     releaseDisk(this: VerbHost, member: MachineRef): boolean {
-      return this.intervene({ kind: 'diskRelease', member });
+      return this.inject({ kind: 'diskRelease', member });
     },
   },
   menu(target) {
@@ -457,7 +457,7 @@ const diskRot = fault('diskRot', { member: aMachine, file: z.string(), bits: bit
         { ...place, under: place.under ?? this.mediaFolder(member) },
         this.random,
       );
-      return drawn !== null && this.intervene({ kind: 'diskRot', member, ...drawn });
+      return drawn !== null && this.inject({ kind: 'diskRot', member, ...drawn });
     },
   },
 });
@@ -467,7 +467,7 @@ const diskRot = fault('diskRot', { member: aMachine, file: z.string(), bits: bit
 /** A process that stopped by itself leaves a machine that runs, and a page cache. */
 function switchOff(nemesis: VerbHost, member: MachineRef): void {
   if (!nemesis.isUp(member) && nemesis.disk(member).hasUnsynced()) {
-    nemesis.intervene({ kind: 'crash', member, mode: 'drop' });
+    nemesis.inject({ kind: 'crash', member, mode: 'drop' });
   }
 }
 
@@ -509,7 +509,7 @@ const diskSwap = fault('diskSwap', { members: pair })({
     /** Puts the disks of two members that are down into each other's machines. False if one runs, or the atlas forbids it. */
     swapDisks(this: VerbHost, one: MachineRef, two: MachineRef): boolean {
       for (const each of [one, two]) switchOff(this, each);
-      return this.intervene({ kind: 'diskSwap', members: [one, two] });
+      return this.inject({ kind: 'diskSwap', members: [one, two] });
     },
   },
 });
@@ -542,7 +542,7 @@ const diskWipe = fault('diskWipe', { member: aMachine })({
     /** Gives a member that is down an empty disk. False if it runs, or the atlas forbids it. */
     wipeDisk(this: VerbHost, member: MachineRef): boolean {
       switchOff(this, member);
-      return this.intervene({ kind: 'diskWipe', member });
+      return this.inject({ kind: 'diskWipe', member });
     },
   },
 });

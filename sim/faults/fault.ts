@@ -7,7 +7,7 @@
  *     describe, flag             its description in reports and on the timeline
  *     shrink, line               its shrink candidates, and the fault as a line of a script
  *     verbs, menu, draw          how a script, the viewer and the default nemesis inject it
- *     does                       its row in docs/FAULTS.md
+ *     does                       its row in docs/reference/faults.md
  *
  * A generic fault acts on the `FaultWorld`, and a service's fault on that service's `faultContext`. The viewer
  * loads the records too, so they import none of the machinery that they act on.
@@ -21,7 +21,7 @@ import type { RandomStream } from '../world/random.ts';
 import type { ActionOf, Fields, MachineRef } from './fields.ts';
 
 /** A fault's record. */
-export interface Fault<Kind extends string, Of extends Fields, Verbs, Context> extends FaultRules<
+export interface FaultType<Kind extends string, Of extends Fields, Verbs, Context> extends FaultRules<
   ActionOf<Kind, Of>,
   Verbs,
   Context
@@ -33,7 +33,7 @@ export interface Fault<Kind extends string, Of extends Fields, Verbs, Context> e
 
 /** Everything about a fault but its name and fields. Methods that are left out have nothing to say. */
 export interface FaultRules<Action, Verbs, Context> {
-  /** What it does, for docs/FAULTS.md. */
+  /** What it does, for docs/reference/faults.md. */
   readonly does?: string;
   /** Whether it makes sense now. A question: it changes nothing. */
   permits?(world: Context, action: Action): boolean;
@@ -42,7 +42,7 @@ export interface FaultRules<Action, Verbs, Context> {
   /** Does it. `cause` is the trace's row that says so. */
   apply(world: Context, action: Action, cause: number): void;
   /** It says something and does nothing: a story's words, which have rows of their own in the trace. */
-  readonly isWord?: true;
+  readonly isAnnotation?: true;
   /** It asks for something and breaks nothing, so it is drawn as a note. */
   readonly isRequest?: true;
   /** What of this kind puts right the links and clients, or a machine, when a run ends. */
@@ -79,7 +79,7 @@ export interface AnyAction {
 }
 
 /** A fault of any kind. Its methods must only be given actions of that kind. */
-export interface AnyFault extends FaultRules<AnyAction, unknown, unknown> {
+export interface AnyFaultType extends FaultRules<AnyAction, unknown, unknown> {
   readonly kind: string;
   readonly fields: Fields;
 }
@@ -89,21 +89,21 @@ export function faultFor<Context>() {
   return <const Kind extends string, Of extends Fields>(kind: Kind, fields: Of) =>
     <Verbs = unknown>(
       rules: FaultRules<ActionOf<Kind, Of>, Verbs, Context>,
-    ): Fault<Kind, Of, Verbs, Context> => ({ kind, fields, ...rules });
+    ): FaultType<Kind, Of, Verbs, Context> => ({ kind, fields, ...rules });
 }
 
 /** Defines a generic fault: `fault('pause', { member: aMachine })({ ... })`. The fields determine its type. */
 export const fault = faultFor<FaultWorld>();
 
 /** The verbs of all these faults. */
-export type VerbsOf<Faults extends readonly AnyFault[]> = {
+export type VerbsOf<Faults extends readonly AnyFaultType[]> = {
   [Index in keyof Faults]: (verbs: NonNullable<Faults[Index]['verbs']>) => void;
 }[number] extends (verbs: infer All) => void
   ? All
   : never;
 
 /** Collects the verbs of these faults in one object. */
-export function verbsOf<Faults extends readonly AnyFault[]>(faults: Faults): VerbsOf<Faults> {
+export function verbsOf<Faults extends readonly AnyFaultType[]>(faults: Faults): VerbsOf<Faults> {
   return Object.assign({}, ...faults.map(({ verbs }) => verbs)) as VerbsOf<Faults>;
 }
 
@@ -190,7 +190,7 @@ export interface VerbHost {
   disk(member: MachineRef): DiskView;
   mediaFolder(member: MachineRef): string;
   /** Does a fault now and writes it into the run's list. False if nothing was done: it makes no sense now, or the atlas forbids it. */
-  intervene(action: { readonly kind: string } & Readonly<Record<string, unknown>>): boolean;
+  inject(action: { readonly kind: string } & Readonly<Record<string, unknown>>): boolean;
 }
 
 /** What a story may see of a member's disk. */

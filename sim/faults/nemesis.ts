@@ -34,7 +34,7 @@ import {
   type MachineRef,
   mapReferences,
 } from './fields.ts';
-import { genericFaults, type Intervention } from './intervention.ts';
+import { genericFaults, type ScheduledFault } from './schedule.ts';
 import { aCrashMode } from './process.ts';
 import type { FaultRegistry } from './registry.ts';
 
@@ -68,7 +68,7 @@ export interface NemesisHost extends Pick<FaultWorld, 'machine' | 'diskPolicy' |
   /** By their names in `machines`, in boot order. */
   readonly groups: ReadonlyMap<string, GroupView>;
   readonly randomFaults: readonly RandomFault[];
-  readonly record: readonly Intervention[];
+  readonly record: readonly ScheduledFault[];
   /** Returns the machines with this host name. */
   resolve(name: string): readonly number[];
   hasReached(goal: string): boolean;
@@ -111,7 +111,7 @@ export class Nemesis extends WithVerbs implements VerbHost {
   }
 
   /** Injects a fault that is given as data. Returns false if it makes no sense now, or if its service vetoes it. */
-  intervene(action: Parameters<VerbHost['intervene']>[0]): boolean {
+  inject(action: Parameters<VerbHost['fault']>[0]): boolean {
     const resolved = mapReferences(this.host.faults.find(action)?.fields ?? {}, action, (target) => ({
       one: (given) => (target === 'client' ? this.clientNumber(given) : this.machine(given)),
       many: (given) => this.machines(given),
@@ -121,7 +121,7 @@ export class Nemesis extends WithVerbs implements VerbHost {
 
   /** Injects a service's own fault. See `defineFault`. */
   inject<Of extends Fields>({ kind }: CustomFault<string, Of>, values: NoInfer<InputsOf<Of>>): boolean {
-    return this.intervene({ kind, ...values });
+    return this.inject({ kind, ...values });
   }
 
   // --- names
@@ -314,12 +314,12 @@ export class Nemesis extends WithVerbs implements VerbHost {
 
   /** Marks one of the scenario's "sometimes" goals as reached. */
   reached(goal: string): void {
-    if (!this.host.hasReached(goal)) this.intervene({ kind: 'goal', goal });
+    if (!this.host.hasReached(goal)) this.inject({ kind: 'goal', goal });
   }
 
   /** Leaves a sentence on the timeline. */
   note(text: string): void {
-    this.intervene({ kind: 'note', text });
+    this.inject({ kind: 'note', text });
   }
 
   // --- shapes of partitions; `heal` ends them

@@ -135,7 +135,7 @@ const cut = fault('cut', { from: endpointList, to: endpointList, only })({
     /** Drops what travels from `from` to `to`, or only raft messages of some types; the way back stays open. */
     cutOneWay(this: VerbHost, from: MachineList, to: MachineList, types?: readonly MessageTypeName[]): void {
       checkArguments('cutOneWay', { types }, { types: only });
-      this.intervene({ kind: 'cut', from, to, ...(types === undefined ? {} : { only: types }) });
+      this.inject({ kind: 'cut', from, to, ...(types === undefined ? {} : { only: types }) });
     },
   },
   menu(target) {
@@ -174,7 +174,7 @@ const hold = fault('hold', { from: endpointList, to: endpointList, only })({
     /** Keeps messages from `from` to `to` back, or only raft messages of some types, until `release` or `heal`. */
     hold(this: VerbHost, from: MachineList, to: MachineList, types?: readonly MessageTypeName[]): void {
       checkArguments('hold', { types }, { types: only });
-      this.intervene({ kind: 'hold', from, to, ...(types === undefined ? {} : { only: types }) });
+      this.inject({ kind: 'hold', from, to, ...(types === undefined ? {} : { only: types }) });
     },
   },
   menu(target) {
@@ -279,7 +279,7 @@ const letThrough = fault('letThrough', {
     letThrough(this: VerbHost, from: MachineList, to: MachineList, choice: LetThroughChoice = {}): void {
       checkInput(letThroughChoice, choice, 'letThrough');
       const { how = 'inOrder', ...rest } = choice;
-      this.intervene({ kind: 'letThrough', from, to, how, ...rest });
+      this.inject({ kind: 'letThrough', from, to, how, ...rest });
     },
   },
   menu(target) {
@@ -318,7 +318,7 @@ const mend = fault('mend', { from: endpointList, to: endpointList })({
   verbs: {
     /** Mends these links: what they hold is sent on. */
     release(this: VerbHost, from: MachineList, to: MachineList): void {
-      this.intervene({ kind: 'mend', from, to });
+      this.inject({ kind: 'mend', from, to });
     },
   },
 });
@@ -338,7 +338,7 @@ const heal = fault(
   line: () => 'heal()',
   verbs: {
     heal(this: VerbHost): void {
-      this.intervene({ kind: 'heal' });
+      this.inject({ kind: 'heal' });
     },
   },
   menu: (target) =>
@@ -422,7 +422,7 @@ const links = fault('links', { ...rateFields, delayMinNs: nanoseconds, delayMean
     links(this: VerbHost, change: LinksChange): void {
       checkInput(linksChange, change, 'links');
       const usual = this.usualLinks;
-      this.intervene({
+      this.inject({
         kind: 'links',
         lossPer10k: change.lossPer10k ?? usual.lossPer10k,
         duplicatePer10k: change.duplicatePer10k ?? usual.duplicatePer10k,
@@ -528,7 +528,7 @@ const link = fault('link', { from: endpointList, to: endpointList, settings: lin
         ...(delayMinMs === undefined ? {} : { delayMinNs: Math.round(delayMinMs * nsPerMs) }),
         ...(delayMeanMs === undefined ? {} : { delayMeanNs: Math.round(delayMeanMs * nsPerMs) }),
       };
-      this.intervene({ kind: 'link', from, to, settings });
+      this.inject({ kind: 'link', from, to, settings });
     },
   },
   menu(target) {
@@ -581,7 +581,7 @@ const clog = fault('clog', { from: endpointList, to: endpointList, forNs: nanose
     /** Delays everything on these directed links: what is sent from now on arrives when the time is over, in its order. */
     clog(this: VerbHost, from: MachineList, to: MachineList, forMs: number): void {
       checkArguments('clog', { forMs }, { forMs: aDuration });
-      this.intervene({ kind: 'clog', from, to, forNs: Math.round(forMs * nsPerMs) });
+      this.inject({ kind: 'clog', from, to, forNs: Math.round(forMs * nsPerMs) });
     },
   },
   menu: (target) =>

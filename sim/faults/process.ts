@@ -63,7 +63,7 @@ const crash = fault('crash', { member: aMachine, mode: aCrashMode, closes: z.boo
       checkArguments('crash', { mode, closes }, { mode: aCrashMode, closes: z.boolean() });
       if (!this.isUp(member) && !hasVolatileState(this.disk(member))) return;
       const whole = this.disk(member).hasLied && mode !== 'keep' ? 'drop' : mode;
-      this.intervene({ kind: 'crash', member, mode: whole, ...(closes ? { closes } : {}) });
+      this.inject({ kind: 'crash', member, mode: whole, ...(closes ? { closes } : {}) });
     },
   },
   menu(target) {
@@ -111,8 +111,8 @@ const restart = fault('restart', { member: aMachine })({
      */
     restart(this: VerbHost, member: MachineRef): boolean {
       if (this.isUp(member)) return true;
-      if (this.disk(member).hidesLoss) this.intervene({ kind: 'crash', member, mode: 'drop' });
-      return this.intervene({ kind: 'restart', member });
+      if (this.disk(member).hidesLoss) this.inject({ kind: 'crash', member, mode: 'drop' });
+      return this.inject({ kind: 'restart', member });
     },
   },
   menu: (target) =>
@@ -133,7 +133,7 @@ const pause = fault('pause', { member: aMachine })({
   line: (action) => `pause(${action.member})`,
   verbs: {
     pause(this: VerbHost, member: MachineRef): void {
-      if (this.isUp(member) && !this.isPaused(member)) this.intervene({ kind: 'pause', member });
+      if (this.isUp(member) && !this.isPaused(member)) this.inject({ kind: 'pause', member });
     },
   },
   menu: (target) =>
@@ -155,7 +155,7 @@ const resume = fault('resume', { member: aMachine })({
   line: (action) => `resume(${action.member})`,
   verbs: {
     resume(this: VerbHost, member: MachineRef): void {
-      if (this.isPaused(member)) this.intervene({ kind: 'resume', member });
+      if (this.isPaused(member)) this.inject({ kind: 'resume', member });
     },
   },
   menu: (target) =>
@@ -175,7 +175,7 @@ const stop = fault('stop', { member: aMachine })({
   verbs: {
     /** Asks the member's process to end (SIGTERM); it does when everything is on its disk. False if it does not run. */
     stop(this: VerbHost, member: MachineRef): boolean {
-      return this.intervene({ kind: 'stop', member });
+      return this.inject({ kind: 'stop', member });
     },
   },
   menu(target) {
@@ -197,7 +197,7 @@ const kill = fault('kill', { member: aMachine })({
   verbs: {
     /** Ends the member's process at once; its machine goes on. False if it does not run. */
     kill(this: VerbHost, member: MachineRef): boolean {
-      return this.intervene({ kind: 'kill', member });
+      return this.inject({ kind: 'kill', member });
     },
   },
   menu: (target) => {

@@ -8,15 +8,15 @@ import { msg, type StructuredMessage, verbatim } from '../base/message.ts';
 import type { Lane } from '../base/lane.ts';
 import { clockFaults } from './clock.ts';
 import { diskFaultRecords } from './disk.ts';
-import { type AnyAction, type AnyFault, flagOf, type FlagWords, type NameOf, type Target } from './fault.ts';
+import { type AnyAction, type AnyFaultType, flagOf, type FlagWords, type NameOf, type Target } from './fault.ts';
 import { mapReferences, nanoseconds, type ReferenceTarget, referencesIn, schemaOf } from './fields.ts';
-import { genericFaults, type Intervention, type InterventionAction, shortMoment } from './intervention.ts';
+import { genericFaults, type ScheduledFault, type FaultAction, shortMoment } from './schedule.ts';
 import { networkFaults } from './network.ts';
 
 /** A service, as far as its faults are concerned. */
 export interface FaultSource {
   readonly kind: string;
-  readonly faults?: readonly AnyFault[];
+  readonly faults?: readonly AnyFaultType[];
 }
 
 /** What is needed of a run to describe its faults. */
@@ -30,7 +30,7 @@ export interface MenuItem {
   readonly id: string;
   readonly label: StructuredMessage;
   readonly group: 'Process' | 'Network' | 'Disk' | 'Clock' | 'Network link' | 'Client' | 'Cluster';
-  readonly action: InterventionAction;
+  readonly action: FaultAction;
 }
 
 const entrySchema = z.object({ atNs: nanoseconds, kind: z.string() });
@@ -57,7 +57,7 @@ export function faultsOf({
 
 /** A set of faults with distinct kinds. */
 export class FaultRegistry {
-  private readonly byKind = new Map<string, AnyFault>(genericFaults.map((each) => [each.kind, each]));
+  private readonly byKind = new Map<string, AnyFaultType>(genericFaults.map((each) => [each.kind, each]));
   /** The kinds of the services that have each fault. Generic faults are absent. */
   private readonly owners = new Map<string, readonly string[]>();
 
@@ -79,16 +79,16 @@ export class FaultRegistry {
     }
   }
 
-  get all(): readonly AnyFault[] {
+  get all(): readonly AnyFaultType[] {
     return [...this.byKind.values()];
   }
 
-  find({ kind }: AnyAction): AnyFault | undefined {
+  find({ kind }: AnyAction): AnyFaultType | undefined {
     return this.byKind.get(kind);
   }
 
   /** Whether it works on any machine. `only` names raft's message types, so it does not. */
-  isGeneric(action: InterventionAction): boolean {
+  isGeneric(action: FaultAction): boolean {
     return (
       this.byKind.has(action.kind) &&
       !this.owners.has(action.kind) &&
@@ -99,7 +99,7 @@ export class FaultRegistry {
   // --- validation
 
   /** Returns the action's fault. Throws UsageError unless it is well-formed and names only what the run has. */
-  checkAction({ kind, ...values }: AnyAction, lanes: readonly Lane[], subject: string): AnyFault {
+  checkAction({ kind, ...values }: AnyAction, lanes: readonly Lane[], subject: string): AnyFaultType {
     const known = this.byKind.get(kind);
     if (known === undefined)
       throw new UsageError(
@@ -124,29 +124,29 @@ export class FaultRegistry {
   }
 
   /** Validates a fault schedule and returns it stably sorted by time. Throws UsageError. */
-  parseSchedule(entries: readonly unknown[], lanes: readonly Lane[]): readonly Intervention[] {
+  parseSchedule(entries: readonly unknown[], lanes: readonly Lane[]): readonly ScheduledFault[] {
     for (const [index, entry] of entries.entries()) {
-      const { atNs: _, ...action } = checkInput(entrySchema, entry, `fault ${index + 1}`) as Intervention;
+      const { atNs: _, ...action } = checkInput(entrySchema, entry, `fault ${index + 1}`) as ScheduledFault;
       this.checkAction(action, lanes, `fault ${index + 1} (${action.kind})`);
     }
-    return (entries as readonly Intervention[]).toSorted((a, b) => a.atNs - b.atNs);
+    return (entries as readonly ScheduledFault[]).toSorted((a, b) => a.atNs - b.atNs);
   }
 
   /** Validates a trace file's faults. Unknown kinds pass, because they can still be shown. Throws UsageError. */
   checkRecorded({
-    interventions,
+    faultSchedule,
     lanes,
-  }: FaultNames & { readonly interventions: readonly Intervention[] }): void {
+  }: FaultNames & { readonly faultSchedule: readonly ScheduledFault[] }): void {
     this.parseSchedule(
-      interventions.filter(({ kind }) => this.byKind.has(kind)),
+      faultSchedule.filter(({ kind }) => this.byKind.has(kind)),
       lanes,
     );
   }
 
-  /** Returns the action in the text of an `intervene` event, or null if it is malformed. */
-  actionIn(text: string): InterventionAction | null {
+  /** Returns the action in the text of an `fault` event, or null if it is malformed. */
+  actionIn(text: string): FaultAction | null {
     try {
-      const action = JSON.parse(text) as InterventionAction;
+      const action = JSON.parse(text) as FaultAction;
       const { kind, ...values } = action;
       const known = this.byKind.get(kind);
       return typeof kind === 'string' &&
@@ -169,7 +169,7 @@ export class FaultRegistry {
   }
 
   /** `at 2.541 s  crash n2, unsynced writes are lost`. */
-  describeTimed(entry: Intervention, run: FaultNames): StructuredMessage {
+  describeTimed(entry: ScheduledFault, run: FaultNames): StructuredMessage {
     return msg('fault/timed', 'at {time}  {fault}', {
       time: shortMoment(entry.atNs),
       fault: this.describe(entry, run),
@@ -177,8 +177,8 @@ export class FaultRegistry {
   }
 
   /** Labels simultaneous actions for the timeline: `cut n1 | n2 n3`. Only those of the first one's kind count. */
-  flag(actions: readonly InterventionAction[], run: FaultNames): FlagWords {
-    const alike = actions.filter(({ kind }) => kind === actions[0]?.kind) as [InterventionAction];
+  flag(actions: readonly FaultAction[], run: FaultNames): FlagWords {
+    const alike = actions.filter(({ kind }) => kind === actions[0]?.kind) as [FaultAction];
     return (
       this.find(alike[0])?.flag?.(alike, namesOf(run.lanes)) ??
       flagOf(
@@ -189,12 +189,12 @@ export class FaultRegistry {
   }
 
   /** Whether it ends another fault. */
-  isRepair(action: InterventionAction): boolean {
+  isRepair(action: FaultAction): boolean {
     return this.find(action)?.repairs?.(action) ?? false;
   }
 
   /** Whether it is a client's request, which breaks nothing. */
-  isRequest(action: InterventionAction): boolean {
+  isRequest(action: FaultAction): boolean {
     return this.find(action)?.isRequest ?? false;
   }
 
@@ -210,7 +210,7 @@ export class FaultRegistry {
         id,
         label,
         group,
-        action: action as InterventionAction,
+        action: action as FaultAction,
       }));
     });
   }
@@ -218,8 +218,8 @@ export class FaultRegistry {
   // --- shrinking
 
   /** Simpler forms of an action, the simplest first. */
-  shrinkCandidates(action: InterventionAction): readonly InterventionAction[] {
-    return (this.find(action)?.shrink?.(action) ?? []) as readonly InterventionAction[];
+  shrinkCandidates(action: FaultAction): readonly FaultAction[] {
+    return (this.find(action)?.shrink?.(action) ?? []) as readonly FaultAction[];
   }
 
   /**
@@ -227,10 +227,10 @@ export class FaultRegistry {
    * that concerns only machines without a new number is left out.
    */
   renumbered(
-    schedule: readonly Intervention[],
+    schedule: readonly ScheduledFault[],
     endpoints: ReadonlyMap<number, number>,
     clients?: ReadonlyMap<number, number>,
-  ): Intervention[] {
+  ): ScheduledFault[] {
     const mapperFor = (target: ReferenceTarget) => {
       const numbers = target === 'client' ? clients : endpoints;
       const one = (number: number): number | undefined =>

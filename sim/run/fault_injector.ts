@@ -9,9 +9,9 @@ import { UsageError } from '../base/input.ts';
 import type { Lane } from '../base/lane.ts';
 import type { VirtualDisk } from '../world/disk/disk.ts';
 import type { LinkParameters, VirtualNetwork } from '../world/network.ts';
-import type { AnyAction, AnyFault, DiskPolicy, FaultWorld } from '../faults/fault.ts';
+import type { AnyAction, AnyFaultType, DiskPolicy, FaultWorld } from '../faults/fault.ts';
 import { referencesIn } from '../faults/fields.ts';
-import { genericFaults, type Intervention, type InterventionAction } from '../faults/intervention.ts';
+import { genericFaults, type ScheduledFault, type FaultAction } from '../faults/schedule.ts';
 import { type GroupView, Nemesis, type NemesisHost, type RandomFault } from '../faults/nemesis.ts';
 import { FaultRegistry } from '../faults/registry.ts';
 import { VirtualMachine } from './machine.ts';
@@ -32,7 +32,7 @@ export interface FaultHooks<Verbs = unknown> {
 }
 
 interface RegisteredGroup extends MachineGroup {
-  readonly faults: readonly AnyFault[];
+  readonly faults: readonly AnyFaultType[];
   readonly hooks: FaultHooks;
 }
 
@@ -42,7 +42,7 @@ const noDiskPolicy: DiskPolicy = {};
 /** Applies and records the faults of one run. */
 export class FaultInjector implements FaultWorld, NemesisHost {
   /** The fault schedule so far. */
-  readonly record: Intervention[] = [];
+  readonly record: ScheduledFault[] = [];
   /** See `RunInfo.faultDescriptions`. */
   readonly descriptions = new Map<string, string>();
   readonly faults = new FaultRegistry();
@@ -64,7 +64,7 @@ export class FaultInjector implements FaultWorld, NemesisHost {
   }
 
   /** Adds a service. Throws UsageError if the kind of one of its faults is taken. */
-  register(group: MachineGroup, faults: readonly AnyFault[], hooks: FaultHooks): void {
+  register(group: MachineGroup, faults: readonly AnyFaultType[], hooks: FaultHooks): void {
     this.faults.add({ kind: this.lanes[group.machines[0] ?? 0]?.service ?? group.name, faults });
     this.services.push({ ...group, faults, hooks });
     this.groups.set(group.name, hooks.groupView ?? this.defaultView(group));
@@ -100,19 +100,19 @@ export class FaultInjector implements FaultWorld, NemesisHost {
   // --- injecting
 
   /** Applies and records a fault. Returns false if it is refused. Throws UsageError if it is invalid. */
-  apply(action: InterventionAction | AnyAction): boolean {
+  apply(action: FaultAction | AnyAction): boolean {
     this.faults.checkAction(action, this.lanes, action.kind);
     this.checkTargets(action, action.kind);
     return this.perform(action, true);
   }
 
   /** Applies a fault that follows from the state of the world, and that a replay therefore derives again. */
-  applyUnrecorded(action: InterventionAction): boolean {
+  applyUnrecorded(action: FaultAction): boolean {
     return this.perform(action, false);
   }
 
   /** Applies each fault at its time. Throws UsageError, and schedules nothing, if one is invalid. */
-  schedule(schedule: readonly Intervention[]): void {
+  schedule(schedule: readonly ScheduledFault[]): void {
     this.faults.parseSchedule(schedule, this.lanes);
     schedule.forEach((entry, i) => this.checkTargets(entry, `fault ${i + 1} (${entry.kind})`));
     for (const { atNs, ...action } of schedule)
@@ -121,7 +121,7 @@ export class FaultInjector implements FaultWorld, NemesisHost {
 
   /** Heals the network and the services' own faults. */
   restore(): void {
-    const heal = (faults: readonly AnyFault[], context: unknown): void => {
+    const heal = (faults: readonly AnyFaultType[], context: unknown): void => {
       for (const each of faults)
         for (const action of each.restores?.(context) ?? []) this.perform(action, false);
     };
@@ -150,16 +150,16 @@ export class FaultInjector implements FaultWorld, NemesisHost {
   private perform(action: AnyAction, isRecorded: boolean): boolean {
     const owner = this.ownerOf(action);
     const rules =
-      owner?.faults.find(({ kind }) => kind === action.kind) ?? (this.faults.find(action) as AnyFault);
+      owner?.faults.find(({ kind }) => kind === action.kind) ?? (this.faults.find(action) as AnyFaultType);
     const context = owner === undefined ? this : owner.hooks.faultContext;
     if (rules.permits?.(context, action) === false) return false;
     const harm = rules.harms?.(context, action) ?? null;
     if (harm !== null && this.diskPolicy(harm.members[0] ?? 0).damage?.(harm) === false) return false;
-    if (isRecorded) this.record.push({ atNs: this.nowNs, ...action } as Intervention);
+    if (isRecorded) this.record.push({ atNs: this.nowNs, ...action } as ScheduledFault);
     const text = JSON.stringify(action);
     if (owner !== undefined)
       this.descriptions.set(text, rules.describe(action, (each) => this.world.nameOf(each)).message);
-    rules.apply(context, action, rules.isWord === true ? -1 : this.world.say('intervene', text));
+    rules.apply(context, action, rules.isAnnotation === true ? -1 : this.world.say('fault', text));
     return true;
   }
 

@@ -147,13 +147,13 @@ export function checkFinalState(
 }
 
 function resultOf(
-  { violations, notPromised, ...property }: PropertyReport,
+  { violations, notGuaranteed, ...property }: PropertyReport,
   isGuaranteed: boolean,
 ): CheckResult {
-  if (violations.length > 0) return { ...property, status: isGuaranteed ? 'violated' : 'not promised' };
-  return notPromised === undefined
+  if (violations.length > 0) return { ...property, status: isGuaranteed ? 'violated' : 'not guaranteed' };
+  return notGuaranteed === undefined
     ? { ...property, status: 'passed' }
-    : { ...property, status: 'not promised', detail: notPromised };
+    : { ...property, status: 'not guaranteed', detail: notGuaranteed };
 }
 
 /** Marks a violation that has no evidence yet in the trace. Its evidence is its operations, or else that mark. */

@@ -17,7 +17,7 @@ import { version } from '../../core/version.ts';
 import { checkInput, UsageError } from '../base/input.ts';
 import { hintFor } from '../base/near_name.ts';
 import { defaultNemesis } from '../faults/default_nemesis.ts';
-import type { Intervention } from '../faults/intervention.ts';
+import type { ScheduledFault } from '../faults/schedule.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { msg } from '../base/message.ts';
 import type { RunInfo, RunOptions, RunSummary } from '../trace/run_info.ts';
@@ -49,7 +49,7 @@ import { World } from './world.ts';
 export interface RunRequest extends RunParameters {
   readonly scenario: CompleteScenario;
   /** A fault schedule to apply instead of running the nemesis. */
-  readonly interventions?: readonly Intervention[];
+  readonly faultSchedule?: readonly ScheduledFault[];
 }
 
 /** Runs a scenario to its end. `onProgress` is called now and then with the virtual time. */
@@ -173,7 +173,7 @@ export class Run {
     this.state = this.createState();
     for (const { instance } of this.services)
       for (const each of instance.invariants ?? []) watchInvariant(world, each);
-    if (request.interventions !== undefined) this.scheduleInterventions(request.interventions);
+    if (request.faultSchedule !== undefined) this.scheduleInterventions(request.faultSchedule);
     const boot = new ScriptRunner(this.boot());
     const resumeBoot = (): void => {
       const wait = boot.wake(this.nowNs);
@@ -196,7 +196,7 @@ export class Run {
   }
 
   /** The faults that were applied so far. */
-  get interventions(): readonly Intervention[] {
+  get faultSchedule(): readonly ScheduledFault[] {
     return this.injector.record;
   }
 
@@ -214,7 +214,7 @@ export class Run {
   }
 
   /** Schedules faults. Throws UsageError if one names what the run does not have. */
-  scheduleInterventions(schedule: readonly Intervention[]): void {
+  scheduleInterventions(schedule: readonly ScheduledFault[]): void {
     this.injector.schedule(schedule);
   }
 
@@ -246,7 +246,7 @@ export class Run {
         guarantee: 'It holds after every event.',
         check: () => holds(this.state),
       });
-    if (this.request.interventions === undefined) this.startNemesis();
+    if (this.request.faultSchedule === undefined) this.startNemesis();
     this.startWorkload();
   }
 
@@ -396,7 +396,7 @@ export class Run {
     const fundamental = found.filter(({ id }) => id === fullySimulated.id || id === readiness.id);
     const verdict = {
       passed:
-        found.length === 0 && checks.every(({ status }) => status === 'passed' || status === 'not promised'),
+        found.length === 0 && checks.every(({ status }) => status === 'passed' || status === 'not guaranteed'),
       checks,
       violations: [...new Set([...fundamental, ...found])],
       ...(damage && { damage: { ...damage, expected: reports.flatMap(({ expected = [] }) => expected) } }),
@@ -420,7 +420,7 @@ export class Run {
       sentence: scenario.description,
       seed,
       options,
-      interventions: [...this.interventions],
+      faultSchedule: [...this.faultSchedule],
       ...(this.injector.descriptions.size > 0 && {
         faultDescriptions: Object.fromEntries(this.injector.descriptions),
       }),
@@ -499,7 +499,7 @@ export class Run {
 }
 
 function checkRequest(
-  { scenario, bugs = [], interventions }: RunRequest,
+  { scenario, bugs = [], faultSchedule }: RunRequest,
   { service, members }: ServiceGroup,
 ): void {
   const known = Object.values(scenario.machines).flatMap((each) => each.bugs ?? []);
@@ -510,7 +510,7 @@ function checkRequest(
     );
   // The minimum is for the nemesis' sake. A shrunk fault schedule can do with fewer.
   const { membersMin = 1 } = service;
-  if (interventions === undefined && members.length < membersMin)
+  if (faultSchedule === undefined && members.length < membersMin)
     throw new UsageError(`${scenario.name} needs at least ${membersMin} members, not ${members.length}.`);
 }
 

@@ -4,7 +4,7 @@
  */
 import * as z from 'zod';
 import { syncFunction } from '../base/input.ts';
-import type { AnyFault } from '../faults/fault.ts';
+import type { AnyFaultType } from '../faults/fault.ts';
 import type { Nemesis } from '../faults/nemesis.ts';
 import type {
   ClientLoad,
@@ -55,7 +55,7 @@ export interface Service<State = unknown, Client = never, Verbs = unknown> {
   /** The time that it needs to settle after the workload has ended (default 5,000). */
   readonly recoveryMs?: number;
   /** Its own faults. They are recorded, replayed and shrunk like the generic ones. */
-  readonly faults?: readonly AnyFault[];
+  readonly faults?: readonly AnyFaultType[];
   /** The ids of the bugs that can be injected into it. */
   readonly bugs?: readonly string[];
   /** Checks the calls that a user's workload makes on its own clients. */

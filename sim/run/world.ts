@@ -218,7 +218,7 @@ export class World implements Topology {
   // --- recording
 
   /** Adds an event with a string to the world's lane, and returns its id. */
-  say(kind: 'intervene' | 'sometimes' | 'violation' | 'note', text: string, cause = -1): number {
+  say(kind: 'fault' | 'sometimes' | 'violation' | 'note', text: string, cause = -1): number {
     return this.trace.add(Kind[kind], 0, cause, this.trace.string(text));
   }
 

@@ -3,7 +3,7 @@
  * which is to run it. A candidate counts only if it has the same violation: one with the same `violationKey`.
  */
 import { assert } from '../../core/base/assert.ts';
-import type { Intervention } from '../faults/intervention.ts';
+import type { ScheduledFault } from '../faults/schedule.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { ClientLoad, Knobs, RunInfo } from '../trace/run_info.ts';
@@ -15,16 +15,16 @@ export interface ShrinkCase {
   readonly members: number;
   readonly clients: number;
   readonly durationMs: number;
-  readonly interventions: readonly Intervention[];
+  readonly faultSchedule: readonly ScheduledFault[];
   /** One entry per client that does not do everything, by number. */
   readonly load: readonly ClientLoad[];
   /** Bounds that are not the standard ones. */
   readonly knobs: Knobs;
 }
 
-export function caseOf({ options, interventions }: RunInfo): ShrinkCase {
+export function caseOf({ options, faultSchedule }: RunInfo): ShrinkCase {
   const { members, clients, durationMs, load, knobs } = options;
-  return { members, clients, durationMs, interventions, load: load ?? [], knobs: knobs ?? {} };
+  return { members, clients, durationMs, faultSchedule, load: load ?? [], knobs: knobs ?? {} };
 }
 
 /** The run that a case is, of the same scenario and seed as `base`. */
@@ -214,7 +214,7 @@ export class Search {
   }
 
   private withoutFaults(from: ShrinkCase): Violation | undefined {
-    const control = { ...from, interventions: [] };
+    const control = { ...from, faultSchedule: [] };
     const key = JSON.stringify(control);
     if (!this.controls.has(key)) {
       const file = runCandidate(this.base, control);
@@ -257,5 +257,5 @@ export function runCandidate(base: RunRequest, candidate: ShrinkCase): RunFile |
 }
 
 function effective(candidate: ShrinkCase, info: RunInfo): ShrinkCase {
-  return { ...candidate, interventions: info.interventions };
+  return { ...candidate, faultSchedule: info.faultSchedule };
 }

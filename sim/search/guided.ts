@@ -4,7 +4,7 @@
  */
 import { compareStrings } from '../../core/base/bytes.ts';
 import { nsPerMs } from '../../core/limits.ts';
-import type { Intervention } from '../faults/intervention.ts';
+import type { ScheduledFault } from '../faults/schedule.ts';
 import { layoutOf } from '../run/layout.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
@@ -25,7 +25,7 @@ export interface GuidedOptions {
 /** A run that reached something new: its seed and its faults make it again. */
 interface Kept {
   readonly seed: string;
-  readonly interventions: readonly Intervention[];
+  readonly faultSchedule: readonly ScheduledFault[];
   /** Abstract states that no run before it had reached. */
   readonly newStates: number;
 }
@@ -77,16 +77,16 @@ export function exploreGuided(request: RunRequest, options: GuidedOptions): Cove
     const isFresh = !options.guided || kept.length === 0 || isBetter !== random.chance(1, otherShare);
     const parent = isFresh ? null : pickKept(kept, random);
     const seed = parent === null ? `${options.seed}.${seeds++}` : parent.seed;
-    const { interventions: _, ...live }: RunRequest = request;
+    const { faultSchedule: _, ...live }: RunRequest = request;
     const candidate =
       parent === null
         ? { ...live, seed }
         : {
             ...live,
             seed,
-            interventions: mutated(
-              parent.interventions,
-              random.pick(kept).interventions,
+            faultSchedule: mutated(
+              parent.faultSchedule,
+              random.pick(kept).faultSchedule,
               { members, endNs },
               random,
             ),
@@ -98,7 +98,7 @@ export function exploreGuided(request: RunRequest, options: GuidedOptions): Cove
     for (const state of coverageOf(file)) states.add(state);
     const newStates = states.size - before;
     (parent === null ? ofSeeds : ofMutants).add(newStates);
-    if (newStates > 0) kept.push({ seed, interventions: file.info.interventions, newStates });
+    if (newStates > 0) kept.push({ seed, faultSchedule: file.info.faultSchedule, newStates });
     for (const violation of file.info.verdict.violations) {
       const signature = violationKey(violation);
       if (!failures.has(signature)) failures.set(signature, file);
@@ -121,12 +121,12 @@ interface MutationWorld {
 
 /** Changes a list of faults in one to three places. `other` is a list to take a piece from. */
 export function mutated(
-  list: readonly Intervention[],
-  other: readonly Intervention[],
+  list: readonly ScheduledFault[],
+  other: readonly ScheduledFault[],
   world: MutationWorld,
   random: RandomStream,
-): Intervention[] {
-  let next: readonly Intervention[] = list;
+): ScheduledFault[] {
+  let next: readonly ScheduledFault[] = list;
   for (let times = random.between(1, 3); times > 0; times--) {
     next = random.pick([removed, moved, retargeted, repeated, spliced])(next, random, world, other);
   }
@@ -134,11 +134,11 @@ export function mutated(
 }
 
 type Mutation = (
-  list: readonly Intervention[],
+  list: readonly ScheduledFault[],
   random: RandomStream,
   world: MutationWorld,
-  other: readonly Intervention[],
-) => readonly Intervention[];
+  other: readonly ScheduledFault[],
+) => readonly ScheduledFault[];
 
 const removed: Mutation = (list, random) => {
   if (list.length === 0) return list;
@@ -172,7 +172,7 @@ const repeated: Mutation = (list, random, { endNs }) => {
 const spliced: Mutation = (list, random, _, other) =>
   other.length === 0 ? list : [...list, ...pieceOf(other, random)];
 
-function pieceOf(list: readonly Intervention[], random: RandomStream): readonly Intervention[] {
+function pieceOf(list: readonly ScheduledFault[], random: RandomStream): readonly ScheduledFault[] {
   const start = random.below(list.length);
   return list.slice(start, start + random.between(1, 6));
 }

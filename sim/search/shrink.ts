@@ -12,7 +12,7 @@
  *     times           round moments, last of all
  */
 import { nsPerMs } from '../../core/limits.ts';
-import { type Intervention, type InterventionAction, isWord } from '../faults/intervention.ts';
+import { type ScheduledFault, type FaultAction, isAnnotation } from '../faults/schedule.ts';
 import { type Layout, layoutOf } from '../run/layout.ts';
 import { type RunRequest, runScenario } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
@@ -68,7 +68,7 @@ const pairsMax = 16;
  */
 export function shrink(request: RunRequest, options: ShrinkOptions): Shrunk {
   const { file, violation } = failing(request, options.check);
-  const base = { ...request, interventions: file.info.interventions };
+  const base = { ...request, faultSchedule: file.info.faultSchedule };
   const search = new Search(base, file, violation, options);
   const before = caseOf(file.info);
   const layout = layoutOf(request.scenario, request);
@@ -104,7 +104,7 @@ function passesFor(request: RunRequest, { groups, primary, sizes }: Layout): rea
     { name: 'knobs', run: turnKnobsBack },
     // Early, as long as there is enough going on for the violation to come at another moment.
     { name: 'members', run: (search) => removeMembers(search, machines) },
-    { name: 'interventions', run: removeInterventions },
+    { name: 'faultSchedule', run: removeInterventions },
     { name: 'clients', run: removeClients },
     { name: 'members', run: (search) => removeMembers(search, machines) },
     { name: 'waits', run: closeGaps },
@@ -141,8 +141,8 @@ function runPasses(search: Search, passes: readonly Pass[]): boolean {
 
 /** Notes and goals change nothing; all at once. */
 function removeWords(search: Search): void {
-  const interventions = search.current.interventions.filter((each) => !isWord(each));
-  search.attempt({ ...search.current, interventions });
+  const faultSchedule = search.current.faultSchedule.filter((each) => !isAnnotation(each));
+  search.attempt({ ...search.current, faultSchedule });
 }
 
 /** Bounds become the standard ones: all at once, then in parts, then one by one. */
@@ -153,11 +153,11 @@ function turnKnobsBack(search: Search): void {
 }
 
 function removeInterventions(search: Search): void {
-  removeChunks(search.current.interventions, (rests) => keepInterventions(search, rests));
+  removeChunks(search.current.faultSchedule, (rests) => keepInterventions(search, rests));
 }
 
 function removePairsOfInterventions(search: Search): void {
-  const list = search.current.interventions;
+  const list = search.current.faultSchedule;
   if (list.length > pairsMax) return;
   removePairs(list, (rests) => keepInterventions(search, rests));
 }
@@ -165,11 +165,11 @@ function removePairsOfInterventions(search: Search): void {
 /** What is left then: perhaps less, for what has no effect any more is not recorded. */
 function keepInterventions(
   search: Search,
-  rests: Iterable<readonly Intervention[]>,
-): Kept<Intervention> | null {
+  rests: Iterable<readonly ScheduledFault[]>,
+): Kept<ScheduledFault> | null {
   const { current } = search;
-  const position = search.attemptFirst(mapped(rests, (interventions) => ({ ...current, interventions })));
-  return position < 0 ? null : { position, left: search.current.interventions };
+  const position = search.attemptFirst(mapped(rests, (faultSchedule) => ({ ...current, faultSchedule })));
+  return position < 0 ? null : { position, left: search.current.faultSchedule };
 }
 
 // --- removal
@@ -270,8 +270,8 @@ function shortenRun(search: Search): void {
 }
 
 function endingAt(from: ShrinkCase, durationMs: number): ShrinkCase {
-  const interventions = from.interventions.filter(({ atNs }) => atNs <= durationMs * nsPerMs);
-  return { ...from, durationMs, interventions };
+  const faultSchedule = from.faultSchedule.filter(({ atNs }) => atNs <= durationMs * nsPerMs);
+  return { ...from, durationMs, faultSchedule };
 }
 
 /** What follows a wait comes earlier: the waits between faults and operations, and before the first, become as short as they may. */
@@ -300,8 +300,8 @@ const gapsLeft = [
 const gapMinNs = 20 * nsPerMs;
 
 /** The times that a case names, ascending, each once. */
-function momentsOf({ interventions, load }: ShrinkCase): number[] {
-  const moments = new Set(interventions.map(({ atNs }) => atNs));
+function momentsOf({ faultSchedule, load }: ShrinkCase): number[] {
+  const moments = new Set(faultSchedule.map(({ atNs }) => atNs));
   for (const { operations } of load) for (const { atNs } of operations) moments.add(atNs);
   return [...moments].sort((a, b) => a - b);
 }
@@ -317,8 +317,8 @@ function movedTimes(from: ShrinkCase, move: (atNs: number) => number): ShrinkCas
     client,
     operations: operations.map((range) => ({ ...range, atNs: move(range.atNs) })),
   }));
-  const interventions = from.interventions.map((each) => ({ ...each, atNs: move(each.atNs) }));
-  return { ...from, interventions, load };
+  const faultSchedule = from.faultSchedule.map((each) => ({ ...each, atNs: move(each.atNs) }));
+  return { ...from, faultSchedule, load };
 }
 
 const unitsMs = [1000, 500, 100, 50, 10, 5, 1];
@@ -439,7 +439,7 @@ function withoutMember(from: ShrinkCase, member: number, { others, faults }: Mac
   for (let endpoint = 1; endpoint <= endpoints; endpoint++) {
     if (endpoint !== member) gone.set(endpoint, endpoint > member ? endpoint - 1 : endpoint);
   }
-  return { ...from, members: from.members - 1, interventions: faults.renumbered(from.interventions, gone) };
+  return { ...from, members: from.members - 1, faultSchedule: faults.renumbered(from.faultSchedule, gone) };
 }
 
 /** Clients that do nothing are taken out of the world, and those after them move up: their scripts then draw from other streams. */
@@ -466,7 +466,7 @@ function withoutClient(from: ShrinkCase, client: number, { others, faults }: Mac
   let next: ShrinkCase = {
     ...from,
     clients: from.clients - 1,
-    interventions: faults.renumbered(from.interventions, moved, clients),
+    faultSchedule: faults.renumbered(from.faultSchedule, moved, clients),
     load: [],
   };
   for (let each = 1; each <= from.clients; each++) {
@@ -479,18 +479,18 @@ function withoutClient(from: ShrinkCase, client: number, { others, faults }: Mac
 
 /** Plainer parameters: each intervention becomes the plainest of its kind that still does it. */
 function simplifyActions(search: Search, faults: FaultRegistry): void {
-  for (let i = 0; i < search.current.interventions.length; i++) {
+  for (let i = 0; i < search.current.faultSchedule.length; i++) {
     for (let changed = true; changed && !search.over;) {
-      const each = search.current.interventions[i];
+      const each = search.current.faultSchedule[i];
       if (each === undefined) return;
       changed = faults.shrinkCandidates(each).some((action) => replaceAt(search, i, action));
     }
   }
 }
 
-function replaceAt(search: Search, index: number, action: InterventionAction): boolean {
-  const interventions = search.current.interventions.map((each, i): Intervention =>
+function replaceAt(search: Search, index: number, action: FaultAction): boolean {
+  const faultSchedule = search.current.faultSchedule.map((each, i): ScheduledFault =>
     i === index ? { ...action, atNs: each.atNs } : each,
   );
-  return search.attempt({ ...search.current, interventions });
+  return search.attempt({ ...search.current, faultSchedule });
 }

@@ -1,7 +1,7 @@
 /** What is left of a shrunk run, in words: a line for each fault and each call, in the order of time. */
 import { nsPerMs } from '../../core/limits.ts';
 import { timesText } from '../checkers/linearizability/report.ts';
-import { isWord, shortMoment } from '../faults/intervention.ts';
+import { isAnnotation, shortMoment } from '../faults/schedule.ts';
 import { finalKey } from '../run/partial_workload.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { argument, type KindName } from '../trace/kinds.ts';
@@ -13,10 +13,10 @@ import { FaultRegistry } from '../faults/registry.ts';
 /** Of more than this, only what each client does how often is told. */
 const callsShownMax = 12;
 
-export function leftInWords(file: RunFile, { interventions, knobs }: ShrinkCase): string[] {
+export function leftInWords(file: RunFile, { faultSchedule, knobs }: ShrinkCase): string[] {
   const registry = new FaultRegistry();
-  const faults = interventions
-    .filter((each) => !isWord(each))
+  const faults = faultSchedule
+    .filter((each) => !isAnnotation(each))
     .map((each) => ({ atNs: each.atNs, line: registry.describeTimed(each, file.info).message }));
   const calls = [...loadCalls(file), ...watchesOpened(file)];
   const isLittle = calls.length <= callsShownMax;

@@ -4,7 +4,7 @@
  */
 import { assert } from '../../core/base/assert.ts';
 import { compareStrings } from '../../core/base/bytes.ts';
-import { isWord } from '../faults/intervention.ts';
+import { isAnnotation } from '../faults/schedule.ts';
 import type { RunFile } from '../trace/codec.ts';
 import type { RunInfo, RunOptions } from '../trace/run_info.ts';
 import { msg, type StructuredMessage } from '../base/message.ts';
@@ -166,19 +166,19 @@ function sizesOf({ members, clients, durationMs, bugs }: RunOptions) {
   return { members, clients, durationMs, bugs: [...bugs] };
 }
 
-function faultsOf({ interventions }: RunInfo): Record<string, number> {
+function faultsOf({ faultSchedule }: RunInfo): Record<string, number> {
   const counts = new Map<string, number>();
-  for (const action of interventions) {
+  for (const action of faultSchedule) {
     const { kind } = action;
     // What the atlas allows is no fault yet.
-    if (!isWord(action) && kind !== 'atlas') counts.set(kind, (counts.get(kind) ?? 0) + 1);
+    if (!isAnnotation(action) && kind !== 'atlas') counts.set(kind, (counts.get(kind) ?? 0) + 1);
   }
   return sortedRecord(counts);
 }
 
 function failpointsOf(info: RunInfo): Pick<SwarmResult, 'failpoints'> {
   const counts = new Map<string, number>();
-  for (const action of info.interventions) if (action.kind === 'failpoint') counts.set(action.site, 0);
+  for (const action of info.faultSchedule) if (action.kind === 'failpoint') counts.set(action.site, 0);
   if (counts.size === 0) return {};
   for (const site of info.summary.firedFailpoints ?? []) counts.set(site, (counts.get(site) ?? 0) + 1);
   return { failpoints: sortedRecord(counts) };

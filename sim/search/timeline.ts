@@ -10,7 +10,7 @@
  */
 import { assert } from '../../core/base/assert.ts';
 import { nsPerMs } from '../../core/limits.ts';
-import type { Intervention } from '../faults/intervention.ts';
+import type { ScheduledFault } from '../faults/schedule.ts';
 import { openRun, type Run, type RunRequest } from '../run/run.ts';
 import type { RunFile } from '../trace/codec.ts';
 import { Kind } from '../trace/kinds.ts';
@@ -210,7 +210,7 @@ export class Timeline {
    * A world of its own that has run until just before the fork's time and goes on otherwise: `close` gives its file. `recorded` is the
    * record of this timeline's run. Throws ForkError.
    */
-  fork(fork: Fork, recorded: readonly Intervention[]): Run {
+  fork(fork: Fork, recorded: readonly ScheduledFault[]): Run {
     if (fork.atNs < 1 || fork.atNs > this.endNs)
       throw new ForkError(
         `expected a time until the load ends at ${this.endNs / 1e9} s, got ${fork.atNs / 1e9} s`,
@@ -227,7 +227,7 @@ export class Timeline {
 
   /** Whether the worlds here have the faults before them that the fork goes on with: a script, or a list. */
   private hasFaultsOf({ rest }: Fork): boolean {
-    const isScript = this.request.interventions === undefined;
+    const isScript = this.request.faultSchedule === undefined;
     return rest === 'nothing' || isScript === (rest === 'nemesis');
   }
 
@@ -265,7 +265,7 @@ export class Timeline {
 }
 
 /** The whole file of a fork of a run, from its start. */
-export function forkRun(request: RunRequest, recorded: readonly Intervention[], fork: Fork): RunFile {
+export function forkRun(request: RunRequest, recorded: readonly ScheduledFault[], fork: Fork): RunFile {
   return new Timeline(beginningOf(request, recorded, fork.rest), { keyframes: 1 })
     .fork(fork, recorded)
     .close();
@@ -295,7 +295,7 @@ export interface Fork {
    */
   readonly atNs: number;
   readonly rest: Rest;
-  readonly interventions: readonly Intervention[];
+  readonly faultSchedule: readonly ScheduledFault[];
 }
 
 /** A fork that can't be: its interventions lie before it, or the nemesis it is to go on with did not do what was recorded. */
@@ -305,17 +305,17 @@ export class ForkError extends Error {
 
 /** The whole list of a fork as data. Not for `nemesis`, whose further faults are known only by running it. */
 export function forkedList(
-  recorded: readonly Intervention[],
-  { atNs, rest, interventions }: Fork,
-): readonly Intervention[] {
-  checkTimes(atNs, interventions);
+  recorded: readonly ScheduledFault[],
+  { atNs, rest, faultSchedule }: Fork,
+): readonly ScheduledFault[] {
+  checkTimes(atNs, faultSchedule);
   const kept = rest === 'recorded' ? recorded : recorded.filter((each) => each.atNs < atNs);
   // Stable: at one time the recorded ones come first, and each list keeps its order.
-  return [...kept, ...interventions].sort((a, b) => a.atNs - b.atNs);
+  return [...kept, ...faultSchedule].sort((a, b) => a.atNs - b.atNs);
 }
 
-function checkTimes(atNs: number, interventions: readonly Intervention[]): void {
-  const early = interventions.find((each) => each.atNs < atNs);
+function checkTimes(atNs: number, faultSchedule: readonly ScheduledFault[]): void {
+  const early = faultSchedule.find((each) => each.atNs < atNs);
   if (early === undefined) return;
   throw new ForkError(
     `${early.kind} at ${early.atNs / 1e9} s: a fork at ${atNs / 1e9} s changes nothing before its own time`,
@@ -326,25 +326,25 @@ function checkTimes(atNs: number, interventions: readonly Intervention[]): void 
  * Goes on otherwise from where an open run stands: just before `atNs`. `request` is what was opened. Afterwards `run.close()` gives the
  * fork's file, an ordinary one.
  */
-function goOnOtherwise(run: Run, { atNs, rest, interventions }: Fork): void {
-  checkTimes(atNs, interventions);
+function goOnOtherwise(run: Run, { atNs, rest, faultSchedule }: Fork): void {
+  checkTimes(atNs, faultSchedule);
   const { nowNs } = run;
   if (nowNs >= atNs)
     throw new ForkError(`the run stands at ${nowNs / 1e9} s already, the fork is at ${atNs / 1e9} s`);
   if (rest === 'nothing') run.stopNemesis();
-  run.scheduleInterventions([...interventions].sort((a, b) => a.atNs - b.atNs));
+  run.scheduleInterventions([...faultSchedule].sort((a, b) => a.atNs - b.atNs));
 }
 
 /** The request that runs a fork's beginning. With `nemesis` the scenario's own script runs from the start, else the record is played. */
-export function beginningOf(request: RunRequest, recorded: readonly Intervention[], rest: Rest): RunRequest {
-  const { interventions: _, ...live } = request;
-  return rest === 'nemesis' ? (live as RunRequest) : { ...request, interventions: recorded };
+export function beginningOf(request: RunRequest, recorded: readonly ScheduledFault[], rest: Rest): RunRequest {
+  const { faultSchedule: _, ...live } = request;
+  return rest === 'nemesis' ? (live as RunRequest) : { ...request, faultSchedule: recorded };
 }
 
 /** Throws ForkError unless what the nemesis did until now is what was recorded. */
-export function checkSameBeginning(run: Run, recorded: readonly Intervention[], atNs: number): void {
+export function checkSameBeginning(run: Run, recorded: readonly ScheduledFault[], atNs: number): void {
   const before = JSON.stringify(recorded.filter((each) => each.atNs < atNs));
-  if (JSON.stringify(run.interventions) === before) return;
+  if (JSON.stringify(run.faultSchedule) === before) return;
   throw new ForkError(
     'the faults of this run are not those of its scenario (it was shortened or forked), so its nemesis can not go on; go on with the recorded faults, or with none',
   );

@@ -88,7 +88,7 @@ class Writer {
       case Kind.invoke:
         this.operation(event, pid, atNs, lastNs);
         return;
-      case Kind.intervene:
+      case Kind.fault:
       case Kind.violation:
         this.mark(pid, atNs, trace.text(event, 0), 'g');
         return;

@@ -1,6 +1,6 @@
 /**
  * A run as JSON lines, for other people's programs: a head, then a line per event with its arguments by name. Nothing is lost: read back
- * (`readJsonLines`) it is the same run, to the digest. See docs/TRACE.md.
+ * (`readJsonLines`) it is the same run, to the digest. See docs/reference/trace.md.
  */
 import { printable } from '../../core/base/bytes.ts';
 import { messageTypeNames } from '../../core/raft/message_names.ts';

@@ -69,7 +69,7 @@ export const kindSchemas = [
   schema('invoke', 'none', ['operation', 'process', 'operationKind', 'text']),
   schema('return', 'invoke', ['operation', 'status', 'revision', 'text']),
   // The world's lane: interventions (JSON), goals reached, violations (JSON), notes of the scenario.
-  schema('intervene', 'none', ['text']),
+  schema('fault', 'none', ['text']),
   schema('sometimes', 'none', ['text']),
   schema('violation', 'input', ['text']),
   schema('note', 'none', ['text']),

@@ -2,7 +2,7 @@
  * What a run is a function of, and what came out: the head of every trace file, plain JSON (`RunInfo`). Whoever reads one from a file gets it
  * from `checkedInfo`: a run is started from its sizes, and memory taken for them.
  */
-import type { Intervention } from '../faults/intervention.ts';
+import type { ScheduledFault } from '../faults/schedule.ts';
 import type { AtlasMode } from '../world/disk/faults.ts';
 import type { CheckResult, Violation } from './violation.ts';
 import { MessageError } from '../base/message.ts';
@@ -16,7 +16,7 @@ export interface RunInfo {
   readonly seed: string;
   readonly options: RunOptions;
   /** Every fault of the run, in order. Replaying applies this list instead of asking the scenario again. */
-  readonly interventions: readonly Intervention[];
+  readonly faultSchedule: readonly ScheduledFault[];
   /** Describes services' own faults for readers without their definitions. A key is the JSON of one, without `atNs`. */
   readonly faultDescriptions?: Readonly<Record<string, string>>;
   readonly lanes: readonly Lane[];

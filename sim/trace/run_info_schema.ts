@@ -52,7 +52,7 @@ const runInfo = z.object({
     ),
     source: z.optional(z.object({ file: name, crc32c: name })),
   }),
-  interventions: arrayOf(z.object({ atNs: count, kind: name })),
+  faultSchedule: arrayOf(z.object({ atNs: count, kind: name })),
   lanes: arrayOf(
     z.object({ kind: name, name, group: name.optional(), service: name.optional(), target: name.optional() }),
   ),

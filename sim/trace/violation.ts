@@ -38,8 +38,8 @@ export type ViolationContext = Partial<Pick<Violation, 'location' | 'details' | 
 
 /** The outcome of checking one property. */
 export interface CheckResult extends Property {
-  /** `not promised`: it does not hold, but the system does not guarantee it under these faults. */
-  readonly status: 'passed' | 'violated' | 'unknown' | 'not promised';
+  /** `not guaranteed`: it does not hold, but the system does not guarantee it under these faults. */
+  readonly status: 'passed' | 'violated' | 'unknown' | 'not guaranteed';
   /** How much was checked: "2,113 operations on 5 keys". */
   readonly detail?: StructuredMessage;
 }
@@ -49,7 +49,7 @@ export interface PropertyReport extends Property {
   readonly detail?: StructuredMessage;
   readonly violations: readonly (StructuredMessage & ViolationContext & { readonly atNs: number })[];
   /** A loss that the system does not guarantee to prevent. The run passes and reports it. */
-  readonly notPromised?: StructuredMessage;
+  readonly notGuaranteed?: StructuredMessage;
 }
 
 /** Creates a violation of the property with this id. */

@@ -27,7 +27,7 @@ describePage('looking inside the members', (stage) => {
     await page.waitForSelector('.inspector.has-selection');
     await page.keyboard.press('i');
     await page.waitForSelector('.inside details');
-    const run = openRun({ ...request, interventions: info.interventions });
+    const run = openRun({ ...request, faultSchedule: info.faultSchedule });
     run.runUntil(trace.timesNs[event] as number);
     for (const [i, process] of clusterOf(run).processes.entries()) {
       await page.locator('.inside .choices button').nth(i).click();

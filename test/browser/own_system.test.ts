@@ -2,11 +2,11 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { expect, it, onTestFinished } from 'vitest';
 import { runScenario } from '../../sim/run/run.ts';
-import { allStories } from '../../scenarios/catalogue.ts';
+import { allScenarios } from '../../scenarios/catalogue.ts';
 import { exampleStore } from '../runtimes/callback/example.ts';
 import { describePage } from './page_stage.ts';
 
-const oneOfEach = allStories.filter(({ name }) =>
+const oneOfEach = allScenarios.filter(({ name }) =>
   ['multiraft-coordinators', 'redis-failover', 'swim-slow', 'zookeeper'].includes(name),
 );
 

@@ -16,7 +16,7 @@ async function picture(page: Page, name: string): Promise<void> {
   expect(existsSync(path), `${path}: DETCD_UPDATE=1 makes it`).toBe(true);
 }
 
-describePage('docs/TOUR.md', (stage) => {
+describePage('docs/tutorials/read-a-timeline.md', (stage) => {
   const tour = readFileSync(`${docs}TOUR.md`, 'utf8').replaceAll(/\s+/g, ' ');
 
   /** What the page shows, word for word in the tour, too. */

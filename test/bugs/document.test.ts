@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { bugsDocument } from '../../sim/api/bug_gallery.ts';
 import { root } from '../tidy/sources.ts';
 
-it('docs/BUGS.md is what the registry, the scripts and the last hunt say (DETCD_UPDATE=1 writes it)', () => {
+it('docs/reference/known-bugs.md is what the registry, the scripts and the last hunt say (DETCD_UPDATE=1 writes it)', () => {
   const path = join(root, 'docs', 'BUGS.md');
   const text = bugsDocument();
   if (env['DETCD_UPDATE'] === '1') writeFileSync(path, text);

@@ -14,7 +14,7 @@ export function itShows(bugs: readonly PlantedBug[]): void {
     it(`${bug} breaks "${check}"`, () => {
       const { info } = runScenario({ scenario, seed, bugs: [bug] });
       expect(info.verdict.violations[0]?.id).toBe(check);
-      const faults = info.interventions.filter(({ kind }) => kind !== 'note' && kind !== 'goal');
+      const faults = info.faultSchedule.filter(({ kind }) => kind !== 'note' && kind !== 'goal');
       expect(faults.length).toBeLessThanOrEqual(interventionsMax);
     });
 

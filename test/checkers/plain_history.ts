@@ -1,5 +1,5 @@
 /**
- * Histories in the form in which files hold them (docs/CHECKERS.md, "The form of a history"): keys, values and leases are text, and what is not told
+ * Histories in the form in which files hold them (docs/reference/checkers.md, "The form of a history"): keys, values and leases are text, and what is not told
  * is left out. Tests write them like that, change them at will, and have them judged by the checkers under the checkers' own names.
  */
 import { fromText } from '../../core/base/bytes.ts';

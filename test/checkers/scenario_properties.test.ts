@@ -4,7 +4,7 @@
  */
 import { describe, expect, it } from 'vitest';
 import { nsPerMs, nsPerSecond } from '../../core/limits.ts';
-import { allStories } from '../../scenarios/catalogue.ts';
+import { allScenarios } from '../../scenarios/catalogue.ts';
 import type { Store } from '../../scenarios/models/multiraft.ts';
 import type { RedisProgram } from '../../scenarios/models/redis_sentinel.ts';
 import type { Server } from '../../scenarios/models/zookeeper.ts';
@@ -196,7 +196,7 @@ const notGuaranteed: Readonly<Record<string, readonly string[]>> = {
 };
 
 describe('checks of workloads', () => {
-  const cases = allStories.flatMap((scenario) => {
+  const cases = allScenarios.flatMap((scenario) => {
     if (scenario.check === undefined) return [];
     const { world, state } = openRun({ scenario, seed: '1' });
     const check = (observed: Partial<Observed>) =>
@@ -219,7 +219,7 @@ describe('checks of workloads', () => {
   it.each(cases)('$name reports a violation of $id', ({ name, id, idleStatus, check }) => {
     expect(idleStatus).toBe('passed');
     const { checks, violations } = check(violating[id] ?? {});
-    const expected = notGuaranteed[id]?.includes(name) === true ? 'not promised' : 'violated';
+    const expected = notGuaranteed[id]?.includes(name) === true ? 'not guaranteed' : 'violated';
     expect(checks.find((each) => each.id === id)?.status).toBe(expected);
     expect(JSON.stringify(violations.filter((each) => each.id === id))).not.toMatch(
       /\[object Object\]|undefined/,
@@ -253,7 +253,7 @@ describe('properties of the nodes of protocol models', () => {
 
   /** The scenarios of one system share these properties, so one scenario stands for all. */
   const cases = new Map(
-    allStories.flatMap((scenario) => {
+    allScenarios.flatMap((scenario) => {
       const { always = {}, eventually = {}, check } = scenario;
       const ids = [
         ...Object.keys(always).map((name) => `always/${name}`),
@@ -275,7 +275,7 @@ describe('properties of the nodes of protocol models', () => {
       scenario: { ...scenario, *workload() {} },
       seed: '1',
       durationMs: 0,
-      interventions: [],
+      faultSchedule: [],
     });
     const { world, state } = run;
     const property = id === 'scenario/check' ? scenario.check : scenario.always?.[id.slice('always/'.length)];
@@ -303,7 +303,7 @@ describe('consistency models', () => {
     zookeeper: [create, create],
   };
 
-  it.each(allStories.filter(({ model }) => model !== undefined))('$name reports a violation', (scenario) => {
+  it.each(allScenarios.filter(({ model }) => model !== undefined))('$name reports a violation', (scenario) => {
     const history = calls(
       (histories[systemOf(scenario)] ?? []).map(([input, output], client) => ({
         client,

@@ -23,7 +23,7 @@ function started(scenarioName: string, seed: string): Run {
     members: 3,
     clients: 3,
     durationMs: 20_000,
-    interventions: [],
+    faultSchedule: [],
     knobs: {},
   });
 }
@@ -75,7 +75,7 @@ describe('a clean stop', () => {
         scenario: findScenario('calm-days') as NonNullable<ReturnType<typeof findScenario>>,
         seed: '1',
         members: 1,
-        interventions: [],
+        faultSchedule: [],
         imported: [{ ...image, node, cluster } as ImportedDirectory],
       });
       next.runUntil(200 * nsPerMs);
@@ -166,7 +166,7 @@ it('a directory of a cluster with users goes on: clients have the rights of its 
     seed: '1',
     members: 1,
     durationMs: 2000,
-    interventions: [],
+    faultSchedule: [],
     imported: [{ ...image, node, cluster } as ImportedDirectory],
   });
   const { info } = next.close();

@@ -47,9 +47,9 @@ describe('detcd diff', () => {
 
   it('names the first event that differs, what stands before it, and both sides', () => {
     const first = run();
-    const { interventions } = first.info;
+    const { faultSchedule } = first.info;
     const crash = { kind: 'crash', member: 2, mode: 'drop', atNs: 1_500_000_000 } as const;
-    const second = run({ interventions: [...interventions, crash].sort((x, y) => x.atNs - y.atNs) });
+    const second = run({ faultSchedule: [...faultSchedule, crash].sort((x, y) => x.atNs - y.atNs) });
     const [a, b] = [written('a', first), written('b', second)];
     const { code, out } = detcdHere('diff', a, b, '--rows', '3', '--json');
     expect(code).toBe(1);

@@ -146,7 +146,7 @@ describe('watches of the v2 API in a cluster with faults', () => {
   const run = openRun(short);
   run.runUntil(short.durationMs * nsPerMs);
   const { notes } = run.world;
-  const interventions = run.interventions;
+  const faultSchedule = run.faultSchedule;
 
   it('hear what they were promised', () => {
     const checks = judgeV2Watches({ notes });
@@ -159,8 +159,8 @@ describe('watches of the v2 API in a cluster with faults', () => {
   });
 
   it('are replayed exactly', () => {
-    expect(interventions).not.toEqual([]);
-    expect(JSON.stringify(notesOf({ ...short, interventions }))).toBe(JSON.stringify(notes));
+    expect(faultSchedule).not.toEqual([]);
+    expect(JSON.stringify(notesOf({ ...short, faultSchedule }))).toBe(JSON.stringify(notes));
   });
 
   it('are judged by what was noted of them', () => {

@@ -1,4 +1,4 @@
-/** Where we answer otherwise than etcd 3.4 on purpose. Each has an entry of its name in docs/DIFFERENCES.md. */
+/** Where we answer otherwise than etcd 3.4 on purpose. Each has an entry of its name in docs/reference/etcd-differences.md. */
 import { errors, grpcCodes } from '../../core/api/errors.ts';
 import type { RequestOp } from '../../core/api/kv.ts';
 import { type ClientRequest, type ClientResponse, isRequestOp } from '../../core/api/rpcs.ts';

@@ -4,7 +4,7 @@ import { compareStrings } from '../../core/base/bytes.ts';
 import { differences } from './differences.ts';
 
 it('every documented difference has its entry, and every entry its rule', () => {
-  const text = readFileSync(new URL('../../docs/DIFFERENCES.md', import.meta.url), 'utf8');
+  const text = readFileSync(new URL('../../docs/reference/etcd-differences.md', import.meta.url), 'utf8');
   const [compared = ''] = text.split('\n## ');
   const entries = [...compared.matchAll(/^- \*\*(.+?)\*\*/gm)].map(([, name = '']) => name);
   expect(entries.toSorted(compareStrings)).toEqual(

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { runScenario } from '../../sim/run/run.ts';
 import type { EtcdScenario, EtcdNemesis } from '../../sim/services/etcd/service.ts';
-import { type Intervention } from '../../sim/faults/intervention.ts';
+import { type ScheduledFault } from '../../sim/faults/schedule.ts';
 import { caseOf } from '../../sim/search/candidates.ts';
 import { shrink } from '../../sim/search/shrink.ts';
 import { leftInWords } from '../../sim/search/shrunk_words.ts';
@@ -58,7 +58,7 @@ describe('what clients are asked for by hand', () => {
     expect(
       file.info.verdict.checks.find(({ id }) => id === 'history/linearizability')?.detail?.message,
     ).toMatch(/^5 oper/);
-    expect(file.info.interventions.map(({ kind }) => kind)).toEqual(Array.from({ length: 6 }, () => 'call'));
+    expect(file.info.faultSchedule.map(({ kind }) => kind)).toEqual(Array.from({ length: 6 }, () => 'call'));
     expectSameAgain(scenario, file);
   });
 
@@ -123,7 +123,7 @@ describe('a lease that a client is asked for', () => {
       'c2 {"kind":"get","key":"a"} ok "1"',
       'c2 {"kind":"get","key":"a"} ok null',
     ]);
-    expect(file.info.interventions.map((each) => (each.kind === 'call' ? each.request.kind : ''))).toContain(
+    expect(file.info.faultSchedule.map((each) => (each.kind === 'call' ? each.request.kind : ''))).toContain(
       'stopKeeping',
     );
     expect(file.info.verdict.violations).toEqual([]);
@@ -134,7 +134,7 @@ describe('a lease that a client is asked for', () => {
     const file = runScenario({ scenario: keeping(false), seed: '1' });
     expect(answers(file)[2]).toBe('c2 {"kind":"get","key":"a"} ok null');
     expect(
-      file.info.interventions.map((each) => (each.kind === 'call' ? each.request.kind : '')),
+      file.info.faultSchedule.map((each) => (each.kind === 'call' ? each.request.kind : '')),
     ).not.toContain('stopKeeping');
     expect(file.info.verdict.violations).toEqual([]);
   });
@@ -172,7 +172,7 @@ describe('a watch that a client is asked for', () => {
 });
 
 describe('what was asked by hand', () => {
-  const via: Intervention = { atNs: 9, kind: 'call', client: 2, request: { kind: 'get', key: 'a', via: 3 } };
+  const via: ScheduledFault = { atNs: 9, kind: 'call', client: 2, request: { kind: 'get', key: 'a', via: 3 } };
 
   it('is left out by the shrinker when nothing depends on it', () => {
     const broken = {
@@ -190,7 +190,7 @@ describe('what was asked by hand', () => {
     );
     let tries = 40;
     const shrunk = shrink({ scenario, seed: '1' }, { goOn: () => tries-- > 0 });
-    expect(shrunk.after.interventions).toEqual([]);
+    expect(shrunk.after.faultSchedule).toEqual([]);
   });
 
   it('moves with its client and the member it asks, and goes when one of them goes', () => {

@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, expect, it } from 'vitest';
-import { allStories } from '../../scenarios/catalogue.ts';
+import { allScenarios } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { isThorough } from '../runs.ts';
 import type { CompleteScenario } from '../../sim/run/scenario.ts';
@@ -15,7 +15,7 @@ const isWhole = isThorough || updates;
 const pinned = JSON.parse(readFileSync(file, 'utf8')) as Record<string, string[]>;
 /** `npm test` runs the first seed of every eighth scenario, and of each one that is not pinned yet. */
 const seeds = isWhole ? ['1', '2', '3'] : ['1'];
-const scenarios = allStories.filter(
+const scenarios = allScenarios.filter(
   ({ name }, position) => isWhole || position % 8 === 0 || !(name in pinned),
 );
 /** Other systems' stories need the time of a whole failover. */
@@ -32,15 +32,15 @@ it.for(scenarios)('$name passes, with its pinned digests', (scenario, { skip }) 
   ).toEqual([]);
   const digests = runs.map(({ digest }) => digest);
   if (updates) pinned[scenario.name] = digests;
-  skip(!(scenario.name in pinned), 'it passes, but is not pinned yet: see docs/SCENARIOS.md');
+  skip(!(scenario.name in pinned), 'it passes, but is not pinned yet: see docs/reference/scenarios.md');
   expect(digests).toEqual(pinned[scenario.name]?.slice(0, seeds.length));
 });
 
 it.skipIf(updates)('every pinned scenario exists', () => {
-  expect(allStories.map(({ name }) => name)).toEqual(expect.arrayContaining(Object.keys(pinned)));
+  expect(allScenarios.map(({ name }) => name)).toEqual(expect.arrayContaining(Object.keys(pinned)));
 });
 
 afterAll(() => {
-  const ordered = Object.fromEntries(allStories.map(({ name }) => [name, pinned[name]]));
+  const ordered = Object.fromEntries(allScenarios.map(({ name }) => [name, pinned[name]]));
   if (updates) writeFileSync(file, `${JSON.stringify(ordered, null, 2)}\n`);
 });

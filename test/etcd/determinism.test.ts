@@ -29,9 +29,9 @@ describe.each(tried)('$name', (scenario) => {
     const recorded = decodeRunFile(encodeRunFile(run({ scenario, seed: '21', durationMs: 12_000 }))).info;
     expect(recorded.verdict.violations).toEqual([]);
     expect(recorded.verdict.passed).toBe(true);
-    const again = run({ scenario, seed: '21', durationMs: 12_000, interventions: recorded.interventions });
+    const again = run({ scenario, seed: '21', durationMs: 12_000, faultSchedule: recorded.faultSchedule });
     expect(again.info.digest).toBe(recorded.digest);
-    expect(again.info.interventions).toEqual(recorded.interventions);
+    expect(again.info.faultSchedule).toEqual(recorded.faultSchedule);
   });
 });
 

@@ -3,7 +3,7 @@ import type { BugId } from '../../core/bugs.ts';
 import { nsPerMs } from '../../core/limits.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import type { Cluster } from '../../sim/services/etcd/cluster.ts';
-import type { InterventionAction } from '../../sim/faults/intervention.ts';
+import type { FaultAction } from '../../sim/faults/schedule.ts';
 import type { Verdict } from '../../sim/trace/run_info.ts';
 import type { VirtualDisk } from '../../sim/world/disk/disk.ts';
 import { firstRead, lieAbout } from '../recorded_reads.ts';
@@ -26,19 +26,19 @@ function loaded(members: number, bugs: readonly BugId[] = [], seed = 'atlas'): B
   return { cluster, wait, end: () => run.close().info };
 }
 
-const failing = (member: number): InterventionAction => ({
+const failing = (member: number): FaultAction => ({
   kind: 'diskFaults',
   member,
   faults: { syncError: true },
 });
-const good = (member: number): InterventionAction => ({ kind: 'diskFaults', member, faults: {} });
-const lying = (member: number): InterventionAction => ({
+const good = (member: number): FaultAction => ({ kind: 'diskFaults', member, faults: {} });
+const lying = (member: number): FaultAction => ({
   kind: 'diskFaults',
   member,
   faults: { lyingSync: true },
 });
-const crash = (member: number): InterventionAction => ({ kind: 'crash', member, mode: 'drop' });
-const restart = (member: number): InterventionAction => ({ kind: 'restart', member });
+const crash = (member: number): FaultAction => ({ kind: 'crash', member, mode: 'drop' });
+const restart = (member: number): FaultAction => ({ kind: 'restart', member });
 
 function statusOf(verdict: Verdict, name: string): CheckResult['status'] | undefined {
   return verdict.checks.find((check) => check.id === name)?.status;
@@ -73,7 +73,7 @@ describe('the atlas in a cluster', () => {
 
   it('counts a member again after a fault that never took effect, or a stall, without a start', () => {
     const { cluster, wait } = loaded(3);
-    const readError: InterventionAction = { kind: 'diskFaults', member: 1, faults: { readError: true } };
+    const readError: FaultAction = { kind: 'diskFaults', member: 1, faults: { readError: true } };
     expect(cluster.injector.apply(readError)).toBe(true);
     cluster.injector.apply(good(1));
     wait(100);
@@ -129,7 +129,7 @@ describe('the verdict on damaged disks', () => {
     const { verdict } = end();
     expect(verdict.passed).toBe(true);
     expect(verdict.violations).toEqual([]);
-    expect(statusOf(verdict, 'raft/durable-state')).toBe('not promised');
+    expect(statusOf(verdict, 'raft/durable-state')).toBe('not guaranteed');
     expect(statusOf(verdict, 'etcd/acknowledged-writes')).toBe('passed');
     expect(statusOf(verdict, 'history/linearizability')).toBe('passed');
     expect(verdict.damage?.expected[0]?.message).toMatch(
@@ -200,8 +200,8 @@ describe('without restriction', () => {
     const { verdict } = end();
     expect(verdict.violations).toEqual([]);
     expect(verdict.passed).toBe(true);
-    expect(statusOf(verdict, 'etcd/acknowledged-writes')).toBe('not promised');
-    expect(statusOf(verdict, 'history/linearizability')).toBe('not promised');
+    expect(statusOf(verdict, 'etcd/acknowledged-writes')).toBe('not guaranteed');
+    expect(statusOf(verdict, 'history/linearizability')).toBe('not guaranteed');
     expect(verdict.damage).toMatchObject({ mode: 'unrestricted', safetyLostNs: lostNs });
     expect(verdict.damage?.expected.map(({ id }) => id)).toContain('etcd/acknowledged-writes');
   });
@@ -227,7 +227,7 @@ describe('without restriction', () => {
     wait(500);
     const { verdict } = end();
     expect(verdict.damage).toMatchObject({ safetyLostNs: -1, availabilityLost: true });
-    expect(statusOf(verdict, 'etcd/progress')).toBe('not promised');
+    expect(statusOf(verdict, 'etcd/progress')).toBe('not guaranteed');
     expect(statusOf(verdict, 'etcd/acknowledged-writes')).toBe('passed');
     expect(verdict.damage?.expected.map(({ id }) => id)).toEqual(['etcd/progress']);
   });
@@ -238,9 +238,9 @@ describe('without restriction', () => {
     expect(cluster.injector.apply({ kind: 'diskWipe', member: 1 })).toBe(true);
     expect(cluster.injector.apply(restart(1))).toBe(false);
     cluster.injector.apply({ kind: 'atlas', mode: 'unrestricted' });
-    expect(cluster.interventions.copies.safetyLostNs).toBe(-1);
+    expect(cluster.faultSchedule.copies.safetyLostNs).toBe(-1);
     expect(cluster.injector.apply(restart(1))).toBe(true);
-    expect(cluster.interventions.copies.safetyLostNs).toBe(cluster.world.scheduler.nowNs);
+    expect(cluster.faultSchedule.copies.safetyLostNs).toBe(cluster.world.scheduler.nowNs);
   });
 
   it('a member may not begin anew on a disk whose own member had only begun, if one forgets already', () => {

@@ -82,7 +82,7 @@ describe('switches and chances', () => {
       },
       { members: 4 },
     );
-    const modes = file.info.interventions.flatMap((each) => (each.kind === 'crash' ? [each.mode] : []));
+    const modes = file.info.faultSchedule.flatMap((each) => (each.kind === 'crash' ? [each.mode] : []));
     expect(modes).toEqual(['drop', 'tear']);
   });
 
@@ -121,7 +121,7 @@ describe('a stall', () => {
     });
     expect(kindsOf(file)).toEqual(['diskStall', 'crash', 'restart', 'diskRelease']);
     expect(faultRows(file).map(({ text }) => text)).toEqual(['stall', 'start waits', 'stall ended']);
-    expect(starts(file, victim).slice(1)).toEqual([file.info.interventions.at(-1)?.atNs]);
+    expect(starts(file, victim).slice(1)).toEqual([file.info.faultSchedule.at(-1)?.atNs]);
     expect(faultRows(file, 'stall')[0]?.cause).toContain('"kind":"diskStall"');
   });
 });
@@ -133,7 +133,7 @@ describe('bits that flip', () => {
       expect(story.rotDisk(victim, { bits: 2 })).toBe(true);
       yield* story.bounce(victim, 200);
     });
-    const [rot] = file.info.interventions;
+    const [rot] = file.info.faultSchedule;
     expect(rot).toMatchObject({ kind: 'diskRot', file: expect.stringMatching(/^member\/wal\/.*\.wal$/) });
     const bits = rot?.kind === 'diskRot' ? rot.bits : [];
     expect(bits).toHaveLength(2);
@@ -151,7 +151,7 @@ describe('bits that flip', () => {
       expect(story.rotDisk(1, { under: 'elsewhere' })).toBe(false);
       yield* story.sleep(1);
     });
-    expect(file.info.interventions).toEqual([]);
+    expect(file.info.faultSchedule).toEqual([]);
   });
 });
 

@@ -2,7 +2,7 @@ import { expect } from 'vitest';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import type { Intervention } from '../../sim/faults/intervention.ts';
+import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { describeEvent } from '../../sim/trace/json_lines.ts';
 import { eventsOfKind } from '../../sim/trace/trace.ts';
@@ -51,15 +51,15 @@ export function runDiskStory(
   const file = runScenario({ scenario, seed });
   expect(file.info.verdict.violations).toEqual([]);
   expect(file.info.verdict.passed).toBe(true);
-  const { interventions, digest } = file.info;
-  const again = runScenario({ scenario, seed, interventions });
+  const { faultSchedule, digest } = file.info;
+  const again = runScenario({ scenario, seed, faultSchedule });
   expect(again.info.digest).toBe(digest);
-  expect(again.info.interventions).toEqual(interventions);
-  for (const left of interventions) {
+  expect(again.info.faultSchedule).toEqual(faultSchedule);
+  for (const left of faultSchedule) {
     const shorter = runScenario({
       scenario,
       seed,
-      interventions: interventions.filter((each) => each !== left),
+      faultSchedule: faultSchedule.filter((each) => each !== left),
     });
     expect([left, shorter.info.verdict.violations]).toEqual([left, []]);
     expect(shorter.info.digest).not.toBe(digest);
@@ -98,8 +98,8 @@ export function failures(file: RunFile): string[] {
   return eventsOfKind(file.trace, 'failed').map((i) => `n${file.trace.lanes[i]} ${file.trace.text(i, 0)}`);
 }
 
-export function kindsOf(file: RunFile): Intervention['kind'][] {
-  return file.info.interventions.map(({ kind }) => kind);
+export function kindsOf(file: RunFile): ScheduledFault['kind'][] {
+  return file.info.faultSchedule.map(({ kind }) => kind);
 }
 
 /** Times of a member's starts, ns. */

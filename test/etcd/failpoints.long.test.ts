@@ -118,7 +118,7 @@ describe('every place at which a member can be ended', () => {
       expect(ended).toEqual(sites);
       expect(info.verdict.violations.map(({ message }) => message)).toEqual([]);
       expect(info.verdict.passed).toBe(true);
-      const recorded = info.interventions.filter(({ kind }) => kind === 'failpoint');
+      const recorded = info.faultSchedule.filter(({ kind }) => kind === 'failpoint');
       expect(recorded.length).toBeGreaterThanOrEqual(sites.length);
     },
   );
@@ -126,7 +126,7 @@ describe('every place at which a member can be ended', () => {
   it('is recorded, and replayed from the record', () => {
     const scenario = armed(['raftBeforeSave', 'afterCommit']);
     const { info } = runScenario({ scenario, seed: '2' });
-    const again = runScenario({ scenario, seed: '2', interventions: info.interventions });
+    const again = runScenario({ scenario, seed: '2', faultSchedule: info.faultSchedule });
     expect(again.info.digest).toBe(info.digest);
   });
 });

@@ -15,7 +15,7 @@ const runs = readFileSync(new URL('testdata/false_alarms.jsonl', import.meta.url
 
 it.each(runs)('$name $seed was red: $why', ({ name, ...request }) => {
   expect(Object.keys(request), 'Store the fault schedule, not only the seed.').toEqual(
-    expect.arrayContaining(['knobs', 'interventions']),
+    expect.arrayContaining(['knobs', 'faultSchedule']),
   );
   const { verdict } = runScenario({ ...request, scenario: findScenario(name) as EtcdScenario }).info;
   expect([verdict.violations, verdict.passed]).toEqual([[], true]);

@@ -100,9 +100,9 @@ it.each(stories)('faults of $what in one run: recorded, replayed event for event
   const scenario = run(story);
   const file = passed(scenario);
   expectSameAgain(scenario, decodeRunFile(encodeRunFile(file)));
-  const list = JSON.parse(JSON.stringify(file.info.interventions)) as readonly unknown[];
-  expect(builtInFaults.parseSchedule(list, file.info.lanes)).toEqual(file.info.interventions);
-  for (const action of file.info.interventions) {
+  const list = JSON.parse(JSON.stringify(file.info.faultSchedule)) as readonly unknown[];
+  expect(builtInFaults.parseSchedule(list, file.info.lanes)).toEqual(file.info.faultSchedule);
+  for (const action of file.info.faultSchedule) {
     expect(builtInFaults.describe(action, file.info).message).toMatch(/^(?!.*undefined)\S+ .*\S/);
   }
 });
@@ -134,6 +134,6 @@ it('what a story does at the very beginning replays, also when clients call at o
     },
   });
   const file = passed(atOnce);
-  expect(file.info.interventions.map(({ atNs }) => atNs)).toEqual([0, 0, 0, 0]);
+  expect(file.info.faultSchedule.map(({ atNs }) => atNs)).toEqual([0, 0, 0, 0]);
   expectSameAgain(atOnce, file);
 });

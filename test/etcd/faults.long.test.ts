@@ -27,7 +27,7 @@ function runWith(trouble: (story: EtcdNemesis) => Script): RunFile {
   };
   const file = runScenario({ scenario, seed: '1' });
   expect(file.info.verdict.violations).toEqual([]);
-  const again = runScenario({ scenario, seed: '1', interventions: file.info.interventions });
+  const again = runScenario({ scenario, seed: '1', faultSchedule: file.info.faultSchedule });
   expect(again.info.digest).toBe(file.info.digest);
   return file;
 }
@@ -51,11 +51,11 @@ describe('faults happen, are recorded, and replay', () => {
       yield* story.sleep(wait);
       story.heal();
     });
-    expect(file.info.interventions.map(({ kind }) => kind)).toEqual(['cut', 'cut', 'heal', 'cut', 'heal']);
+    expect(file.info.faultSchedule.map(({ kind }) => kind)).toEqual(['cut', 'cut', 'heal', 'cut', 'heal']);
     expect(dropsFor(file, 'partition')).toBeGreaterThan(10);
     const { trace } = file;
     const from = argument('drop', 'from');
-    const afterHeal = file.info.interventions[2]?.atNs ?? 0;
+    const afterHeal = file.info.faultSchedule[2]?.atNs ?? 0;
     const later = eventsOfKind(trace, 'drop').filter((i) => (trace.timesNs[i] ?? 0) > afterHeal);
     expect(new Set(later.map((i) => `${trace.arg(i, from)}->${trace.lanes[i]}`))).toEqual(new Set(['2->3']));
   });
@@ -68,7 +68,7 @@ describe('faults happen, are recorded, and replay', () => {
       yield* story.sleep(500);
       story.release([leader], [held]);
     });
-    const [hold, mend] = file.info.interventions;
+    const [hold, mend] = file.info.faultSchedule;
     const leader = hold?.kind === 'hold' ? hold.from[0] : 0;
     const held = hold?.kind === 'hold' ? hold.to[0] : 0;
     const { trace } = file;
@@ -107,7 +107,7 @@ describe('faults happen, are recorded, and replay', () => {
       yield* story.sleep(2500);
       story.resume(leader);
     });
-    const [pause, resume] = file.info.interventions;
+    const [pause, resume] = file.info.faultSchedule;
     const paused = pause?.kind === 'pause' ? pause.member : 0;
     const { trace } = file;
     const acted = eventsOfKind(trace, 'send').filter((i) => {
@@ -147,7 +147,7 @@ describe('faults happen, are recorded, and replay', () => {
       story.reached('told');
       yield* story.sleep(1);
     });
-    expect(file.info.interventions.map(({ kind }) => kind)).toEqual(['note', 'goal']);
+    expect(file.info.faultSchedule.map(({ kind }) => kind)).toEqual(['note', 'goal']);
     expect(file.info.sometimes).toEqual([{ goal: 'told', reached: true }]);
     expect(count(file, 'note')).toBe(1);
   });
@@ -161,7 +161,7 @@ describe('faults happen, are recorded, and replay', () => {
       story.restart(1);
       story.restart(1);
     });
-    expect(file.info.interventions.map(({ kind }) => kind)).toEqual(['crash', 'restart']);
+    expect(file.info.faultSchedule.map(({ kind }) => kind)).toEqual(['crash', 'restart']);
   });
 });
 

@@ -12,7 +12,7 @@ it('hasty-changes never asks the leader of two voters to remove itself', () => {
   for (let seed = 1; seed <= 100; seed++) {
     let members = [1, 2, 3];
     // A stub cluster: a removal applies at once, and the highest remaining member becomes the leader.
-    const { injector } = openRun({ scenario: hastyChanges, seed: String(seed), interventions: [] });
+    const { injector } = openRun({ scenario: hastyChanges, seed: String(seed), faultSchedule: [] });
     injector.groups.set('etcd', {
       get members() {
         return members;
@@ -25,7 +25,7 @@ it('hasty-changes never asks the leader of two voters to remove itself', () => {
     const stubs: Partial<EtcdNemesis> = {
       isPaused: () => false,
       isUp: () => true,
-      intervene: () => true,
+      inject: () => true,
       reached: () => undefined,
       ask(request, member, via) {
         if (request !== 'removeMember') return true;

@@ -2,7 +2,7 @@ import { expect } from 'vitest';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
 import { runScenario } from '../../sim/run/run.ts';
 import { etcd, type EtcdNemesis, type EtcdScenario } from '../../sim/services/etcd/service.ts';
-import type { InterventionAction } from '../../sim/faults/intervention.ts';
+import type { FaultAction } from '../../sim/faults/schedule.ts';
 import { shrink } from '../../sim/search/shrink.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { argument, dropReasons, type KindName } from '../../sim/trace/kinds.ts';
@@ -43,9 +43,9 @@ export function passed(scenario: EtcdScenario, seed = '1'): RunFile {
 
 /** The recorded list gives the same run, event for event. */
 export function expectSameAgain(scenario: EtcdScenario, { info }: RunFile): void {
-  const again = runScenario({ scenario, seed: info.seed, interventions: info.interventions });
+  const again = runScenario({ scenario, seed: info.seed, faultSchedule: info.faultSchedule });
   expect(again.info.digest).toBe(info.digest);
-  expect(again.info.interventions).toEqual(info.interventions);
+  expect(again.info.faultSchedule).toEqual(info.faultSchedule);
 }
 
 /** How a scenario of only one promise fails: it was broken from the beginning. */
@@ -60,14 +60,14 @@ const broken: Pick<EtcdScenario, 'check'> = {
 };
 
 /** What the shrinker leaves of a run that fails without any fault. */
-export function leftAfterShrinking(trouble: (story: EtcdNemesis) => Script): readonly InterventionAction[] {
+export function leftAfterShrinking(trouble: (story: EtcdNemesis) => Script): readonly FaultAction[] {
   const scenario = troubled(trouble, { ...broken, durationMs: 700 });
   let tries = 60;
-  return shrink({ scenario, seed: '1' }, { goOn: () => tries-- > 0 }).after.interventions;
+  return shrink({ scenario, seed: '1' }, { goOn: () => tries-- > 0 }).after.faultSchedule;
 }
 
 export function kindsOf(file: RunFile): string[] {
-  return file.info.interventions.map(({ kind }) => kind);
+  return file.info.faultSchedule.map(({ kind }) => kind);
 }
 
 export function rows(file: RunFile, kind: KindName, where: (row: number) => boolean = () => true): number[] {
@@ -81,5 +81,5 @@ export function dropsFor(file: RunFile, reason: DropReason): number[] {
 
 /** The time of the n-th intervention. */
 export function timeOf(file: RunFile, position: number): number {
-  return file.info.interventions[position]?.atNs ?? -1;
+  return file.info.faultSchedule[position]?.atNs ?? -1;
 }

@@ -31,6 +31,6 @@ export function openCluster({ seed, clients, workload, bugs = [], ...options }: 
     ...(workload && { workload }),
     sometimes: [],
   };
-  const run = openRun({ scenario, seed, bugs, interventions: [] });
+  const run = openRun({ scenario, seed, bugs, faultSchedule: [] });
   return { cluster: clusterOf(run), run };
 }

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { failpointSites } from '../../core/server/config.ts';
 import { mixedRegisters, registers } from '../../scenarios/workloads/registers.ts';
-import type { Intervention } from '../../sim/faults/intervention.ts';
+import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { argument } from '../../sim/trace/kinds.ts';
 import { crashWords } from '../../sim/world/disk/disk.ts';
 import { kindsOf, passed, rows, timeOf, troubled } from './one_trouble.ts';
@@ -57,7 +57,7 @@ describe('a graceful stop', () => {
       }),
     );
     expect(kindsOf(file)).toEqual(['diskStall', 'stop', 'note', 'diskRelease', 'restart']);
-    expect(file.info.interventions[2]).toMatchObject({ text: 'still up' });
+    expect(file.info.faultSchedule[2]).toMatchObject({ text: 'still up' });
   });
 });
 
@@ -127,7 +127,7 @@ describe('a power loss', () => {
 
 describe('failpoints armed at random', () => {
   it('are a quarter of all, fire after passes of one chance in four, end members, and can be disarmed', () => {
-    const drawn: Intervention[] = [];
+    const drawn: ScheduledFault[] = [];
     const file = passed(
       troubled(function* (story) {
         for (let i = 0; i < 12; i++) {
@@ -140,7 +140,7 @@ describe('failpoints armed at random', () => {
         story.restart(2);
       }),
     );
-    for (const each of file.info.interventions) if (each.kind === 'failpoint') drawn.push(each);
+    for (const each of file.info.faultSchedule) if (each.kind === 'failpoint') drawn.push(each);
     const share = drawn.length / (13 * failpointSites.length);
     expect(share).toBeGreaterThan(0.15);
     expect(share).toBeLessThan(0.35);

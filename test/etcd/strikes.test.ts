@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { runScenario } from '../../sim/run/run.ts';
-import type { Intervention } from '../../sim/faults/intervention.ts';
+import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import { expectSameAgain, troubled } from './one_trouble.ts';
 import { etcd, withEtcdOptions } from '../../sim/services/etcd/service.ts';
@@ -11,14 +11,14 @@ it('faults follow what members do, from the seed, and are replayed as every othe
   });
   const scenario = withEtcdOptions(calm, { triggeredFaults: true });
   const runs = ['1', '2', '3', '4'].map((seed) => runScenario({ scenario, seed }));
-  const hasCrash = ({ info }: RunFile): boolean => info.interventions.some(({ kind }) => kind === 'crash');
+  const hasCrash = ({ info }: RunFile): boolean => info.faultSchedule.some(({ kind }) => kind === 'crash');
   while (runs.length < 30 && !runs.some(hasCrash))
     runs.push(runScenario({ scenario, seed: String(runs.length + 1) }));
   for (const { info } of runs) expect(info.verdict.violations, `seed ${info.seed}`).toEqual([]);
   const struck = runs.find(hasCrash);
   if (struck === undefined) throw new Error('no run was struck');
   expectSameAgain(scenario, struck);
-  expect(runScenario({ scenario: calm, seed: struck.info.seed }).info.interventions).toEqual([]);
+  expect(runScenario({ scenario: calm, seed: struck.info.seed }).info.faultSchedule).toEqual([]);
 });
 
 it('in some runs the end of what a follower is writing is replaced', () => {
@@ -38,23 +38,23 @@ it('in some runs the end of what a follower is writing is replaced', () => {
 it.each([
   [
     'a backend that syncs slowly',
-    (each: Intervention) => each.kind === 'disk' && each.under === 'member/snap',
+    (each: ScheduledFault) => each.kind === 'disk' && each.under === 'member/snap',
   ],
-  ['a new term', (each: Intervention) => each.kind === 'diskStall'],
+  ['a new term', (each: ScheduledFault) => each.kind === 'diskStall'],
 ])('in some runs snapshots meet %s', (_what, isIt) => {
   const machines = { etcd: etcd({ snapshotCount: 20, catchUpEntries: 1, triggeredFaults: true }) };
   const calm = troubled(function* () {}, { durationMs: 8000, clients: 1, machines });
   const isStruck = (seed: number): boolean =>
-    runScenario({ scenario: calm, seed: String(seed) }).info.interventions.some(isIt);
+    runScenario({ scenario: calm, seed: String(seed) }).info.faultSchedule.some(isIt);
   expect(Array.from({ length: 30 }, (_, at) => at + 1).some(isStruck)).toBe(true);
 });
 
 it.each([
-  ['a member is asked to end', (each: Intervention) => each.kind === 'stop'],
-  ['answers are lost', (each: Intervention) => each.kind === 'cut' && each.to.join() === '4'],
+  ['a member is asked to end', (each: ScheduledFault) => each.kind === 'stop'],
+  ['answers are lost', (each: ScheduledFault) => each.kind === 'cut' && each.to.join() === '4'],
   [
     'nobody writes while a follower doubts',
-    (each: Intervention) => each.kind === 'cut' && each.from.join() === '4',
+    (each: ScheduledFault) => each.kind === 'cut' && each.from.join() === '4',
   ],
 ])('in some runs %s', (_what, isIt) => {
   const calm = troubled(function* () {}, {
@@ -63,7 +63,7 @@ it.each([
     machines: { etcd: etcd({ triggeredFaults: true }) },
   });
   const isStruck = (seed: number): boolean =>
-    runScenario({ scenario: calm, seed: String(seed) }).info.interventions.some(isIt);
+    runScenario({ scenario: calm, seed: String(seed) }).info.faultSchedule.some(isIt);
   expect(Array.from({ length: 60 }, (_, at) => at + 1).some(isStruck)).toBe(true);
 });
 

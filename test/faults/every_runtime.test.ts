@@ -5,7 +5,7 @@ import { nsPerMs } from '../../core/limits.ts';
 import { messageTypeNames } from '../../core/raft/message_names.ts';
 import { scenario } from '../../sim/api/pure/index.ts';
 import { withDefaults } from '../../sim/api/pure/scenario.ts';
-import { genericFaults } from '../../sim/faults/intervention.ts';
+import { genericFaults } from '../../sim/faults/schedule.ts';
 import type { Nemesis } from '../../sim/faults/nemesis.ts';
 import { openRun, type Run } from '../../sim/run/run.ts';
 import type { Scenario } from '../../sim/run/scenario.ts';
@@ -82,7 +82,7 @@ class Probe {
 
   constructor(system: System) {
     this.system = system;
-    this.run = openRun({ scenario: withDefaults(system.scenario, 'faults'), seed: '1', interventions: [] });
+    this.run = openRun({ scenario: withDefaults(system.scenario, 'faults'), seed: '1', faultSchedule: [] });
     this.nemesis = this.run.injector.createNemesis('group', 'test');
     this.advance(3000);
     this.victim = this.nemesis.leader() || 1;
@@ -306,7 +306,7 @@ describe.each(Object.entries(systems))('on %s', (_, system) => {
       // The control: without a fault, everything that a row expects to stop is happening.
       expect([probe.advance().ticks, probe.latenciesMs.length, probe.count('syncDone')]).not.toContain(0);
       rows[kind](probe, probe.nemesis, probe.name);
-      expect(probe.run.interventions.map((each) => each.kind)).toContain(kind);
+      expect(probe.run.faultSchedule.map((each) => each.kind)).toContain(kind);
       expect(probe.run.soFar().verdict.violations).toEqual([]);
     } finally {
       probe.run.dispose();

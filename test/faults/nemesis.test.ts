@@ -52,7 +52,7 @@ const requestFor = (given: Scenario, seed = 1) => ({
 /** n1 to n3 are 1 to 3, app is 4 and 5, oven is 6 and 7, spare is 8 and 9, and c1 is 10. */
 function openMixed(primary = 'etcd') {
   const machines = { etcd: etcd(), app: callback(() => ({}), { count: 2 }), oven: ovens, spare: ovens };
-  const run = openRun({ ...requestFor({ machines, primary, clients: 1 }), interventions: [] });
+  const run = openRun({ ...requestFor({ machines, primary, clients: 1 }), faultSchedule: [] });
   return { run, nemesis: run.injector.createNemesis(primary, 'test') as EtcdNemesis };
 }
 
@@ -67,7 +67,7 @@ describe('the nemesis of a mixed scenario', () => {
     nemesis.isolate('app-2');
     nemesis.cutOneWay('etcd', ['oven', 'c1', 4]);
     nemesis.deafClient('c1');
-    expect(run.interventions).toEqual([
+    expect(run.faultSchedule).toEqual([
       { atNs: 0, kind: 'cut', from: [5], to: [1, 2, 3, 4, 6, 7, 8, 9] },
       { atNs: 0, kind: 'cut', from: [1, 2, 3, 4, 6, 7, 8, 9], to: [5] },
       { atNs: 0, kind: 'cut', from: [1, 2, 3], to: [6, 7, 10, 4] },
@@ -95,7 +95,7 @@ describe('the nemesis of a mixed scenario', () => {
     const { run, nemesis } = openMixed(primary);
     expect(() => misuse(nemesis)).toThrow(UsageError);
     expect(() => misuse(nemesis)).toThrow(message);
-    expect(run.interventions).toEqual([]);
+    expect(run.faultSchedule).toEqual([]);
   });
 });
 
@@ -119,16 +119,16 @@ describe("a service's own fault", () => {
 
   it('is replayed, and shown without its definition', () => {
     const { info } = decodeRunFile(encodeRunFile(runScenario(request)));
-    expect(runScenario({ ...request, interventions: info.interventions }).info.digest).toBe(info.digest);
+    expect(runScenario({ ...request, faultSchedule: info.faultSchedule }).info.digest).toBe(info.digest);
     builtInFaults.checkRecorded(info);
-    expect(info.interventions.map((each) => builtInFaults.flag([each], info).long.message)).toEqual([
+    expect(info.faultSchedule.map((each) => builtInFaults.flag([each], info).long.message)).toEqual([
       'heat oven-1 to 2',
       'heat oven-2 to 9',
     ]);
   });
 
   it('is shrunk', () => {
-    expect(shrink(request, { goOn: () => true }).file.info.interventions).toMatchObject([
+    expect(shrink(request, { goOn: () => true }).file.info.faultSchedule).toMatchObject([
       { kind: 'heat', machine: 2, level: 5 },
     ]);
   });
@@ -144,7 +144,7 @@ describe('the default nemesis', () => {
   const faultsWith = (nemesis: NemesisOptions) =>
     Array.from(
       { length: 40 },
-      (_, seed) => runScenario(requestFor({ machines, nemesis }, seed)).info.interventions,
+      (_, seed) => runScenario(requestFor({ machines, nemesis }, seed)).info.faultSchedule,
     ).flat();
   const kindsWith = (options: NemesisOptions) => new Set<string>(faultsWith(options).map(({ kind }) => kind));
 

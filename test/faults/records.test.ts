@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { genericFaults } from '../../sim/faults/intervention.ts';
+import { genericFaults } from '../../sim/faults/schedule.ts';
 import { root } from '../tidy/sources.ts';
 import { builtInFaults, etcdFaults } from '../../sim/services/etcd/faults/index.ts';
 
@@ -15,8 +15,8 @@ function tableOf(rows: readonly (readonly [string, string])[]): string {
 }
 
 describe('the records of faults', () => {
-  it('are the table in docs/FAULTS.md (DETCD_UPDATE=1 writes it)', () => {
-    const path = join(root, 'docs/FAULTS.md');
+  it('are the table in docs/reference/faults.md (DETCD_UPDATE=1 writes it)', () => {
+    const path = join(root, 'docs/reference/faults.md');
     const text = readFileSync(path, 'utf8');
     const rows = builtInFaults.all.map(({ kind, does = '' }) => [`\`${kind}\``, does] as const);
     const table = tableOf([['kind', 'what it does'], ...rows]);

@@ -32,15 +32,15 @@ const app = callback(
 function bootsWith(nemesis: (nemesis: Nemesis) => Script) {
   const request = requestFor({ machines: { app }, nemesis });
   const run = openRun(request);
-  const { digest, interventions } = run.close().info;
-  expect(runScenario({ ...request, interventions }).info.digest).toBe(digest);
+  const { digest, faultSchedule } = run.close().info;
+  expect(runScenario({ ...request, faultSchedule }).info.digest).toBe(digest);
   return run.state.logs('boot');
 }
 
 function faultsOf(given: Scenario, inject: (nemesis: EtcdNemesis) => void) {
-  const run = openRun({ ...requestFor({ machines: { app }, ...given }), interventions: [] });
+  const run = openRun({ ...requestFor({ machines: { app }, ...given }), faultSchedule: [] });
   inject(run.injector.createNemesis('app', 'test') as EtcdNemesis);
-  return run.interventions;
+  return run.faultSchedule;
 }
 
 it.for(['stop', 'kill'] as const)('a power loss after %s drops unsynced writes', (verb) => {

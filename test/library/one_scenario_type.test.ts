@@ -25,7 +25,7 @@ describe.each([
 ])('a scenario of %s', (_, service) => {
   it('has a nemesis that can kill, invariants, liveness properties, goals, a model and a check', () => {
     let crashes = -1;
-    const { checks, interventions } = run({
+    const { checks, faultSchedule } = run({
       machines: { app: service() },
       durationMs: 1000,
       *nemesis(nemesis) {
@@ -39,7 +39,7 @@ describe.each([
       sometimes: [{ goal: 'lost power', when: ({ summary }) => (crashes = summary.crashes) > 0 }],
       check: () => true,
     });
-    expect([interventions.map(({ kind }) => kind), crashes]).toEqual([['kill'], 0]);
+    expect([faultSchedule.map(({ kind }) => kind), crashes]).toEqual([['kill'], 0]);
     expect(Object.fromEntries(checks.map(({ id, status }) => [id, status]))).toMatchObject({
       'always/early': 'violated',
       'eventually/late': 'passed',

@@ -3,7 +3,7 @@ import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { allStories, catalogue } from '../../scenarios/catalogue.ts';
+import { allScenarios, catalogue } from '../../scenarios/catalogue.ts';
 import { readRunFile } from '../../sim/api/run_files.ts';
 import { loadScenario, namesFile } from '../../sim/api/scenario_file.ts';
 import { scenarioChosen } from '../../sim/api/run_request.ts';
@@ -34,7 +34,7 @@ describe('a scenario of a person', () => {
     const trace = join(folder, 'own', 'trace.detcd');
     const { info } = readRunFile(trace);
     expect(info.options.source).toEqual({ file: 'my-own.ts', crc32c: loadScenario(file).source.crc32c });
-    expect(info.interventions.some((one) => one.kind === 'note' && one.text === '3 members')).toBe(true);
+    expect(info.faultSchedule.some((one) => one.kind === 'note' && one.text === '3 members')).toBe(true);
     expect(detcdHere('replay', trace).err).toMatch(
       /recorded with a scenario of its own, my-own in my-own\.ts \(crc32c [0-9a-f]{8}\): name that file with --scenario FILE/,
     );
@@ -135,7 +135,7 @@ describe('a scenario of a person', () => {
   });
 
   it('is checked field by field; all of the catalogue are right', () => {
-    for (const scenario of allStories) expect(completeScenario(scenario, 'a.ts')).toBe(scenario);
+    for (const scenario of allScenarios) expect(completeScenario(scenario, 'a.ts')).toBe(scenario);
     const [sound] = catalogue;
     const cases: readonly (readonly [object, string])[] = [
       [{ machines: { a: 0 } }, 'expected `machines.a` to be a service'],

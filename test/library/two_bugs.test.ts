@@ -74,7 +74,7 @@ it('so does `detcd shrink`, with the fault that causes it', () => {
     '--json',
   );
   expect(code).toBe(0);
-  const { violation, after } = JSON.parse(out) as { violation: object; after: { interventions: number } };
+  const { violation, after } = JSON.parse(out) as { violation: object; after: { faultSchedule: number } };
   expect(violation).toMatchObject({ location: { file: 'two_bugs.mjs', line: 4 } });
-  expect(after.interventions).toBeGreaterThan(0);
+  expect(after.faultSchedule).toBeGreaterThan(0);
 });

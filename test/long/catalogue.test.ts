@@ -43,7 +43,7 @@ describe('the canary', () => {
     expect(red.length).toBeGreaterThan(0);
     const [first] = red;
     if (first === undefined) return;
-    const again = runScenario({ scenario, seed: first.seed, bugs, interventions: first.interventions }).info;
+    const again = runScenario({ scenario, seed: first.seed, bugs, faultSchedule: first.faultSchedule }).info;
     expect(again.digest).toBe(first.digest);
     expect(again.verdict.passed).toBe(false);
     expect(red.some(namesClient)).toBe(true);

@@ -19,7 +19,7 @@ it.each(multiraftStories)(
     expect(infos.flatMap(({ verdict }) => verdict.violations)).toEqual([]);
     const lost = infos
       .flatMap(({ verdict }) => verdict.checks)
-      .find(({ status }) => status === 'not promised');
+      .find(({ status }) => status === 'not guaranteed');
     expect(lost?.detail?.message ?? '').toMatch(
       scenario.name === 'multiraft-write-skew' ? /^G2-item: / : /^$/,
     );

@@ -19,7 +19,7 @@ function lostIn(name: string, seeds: number, durationMs?: number): number {
   for (let seed = 1; seed <= seeds; seed++) {
     const { verdict } = run(name, String(seed), durationMs).info;
     expect(verdict.violations, `${name}, seed ${seed}`).toEqual([]);
-    const check = verdict.checks.find(({ status }) => status === 'not promised');
+    const check = verdict.checks.find(({ status }) => status === 'not guaranteed');
     if (check !== undefined) lost += Number(check.detail?.fields['lost']);
   }
   return lost;
@@ -44,7 +44,7 @@ describe('Redis with Sentinel', () => {
       withStoredFaults({ scenario: storyOf('redis-failover'), seed: '1', clients: 2, durationMs: 12_000 }),
     );
     const [check] = file.info.verdict.checks;
-    expect(check?.status).toBe('not promised');
+    expect(check?.status).toBe('not guaranteed');
     expect(check?.detail?.message).toMatch(
       /^\d+ of \d+ acknowledged writes are gone: c\d's \d+ to \d+, acknowledged from /,
     );

@@ -13,7 +13,7 @@ function run(name: string, seed: number, durationMs = runs(1000, 20_000)): RunIn
 const seeds = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
 const broken = ({ verdict }: RunInfo): string[] => verdict.violations.map(({ message }) => message);
 const lost = ({ verdict }: RunInfo): string =>
-  verdict.checks.find(({ status }) => status === 'not promised')?.detail?.message ?? '';
+  verdict.checks.find(({ status }) => status === 'not guaranteed')?.detail?.message ?? '';
 
 describe('ZooKeeper keeps what it promises', () => {
   it.each(['zookeeper', 'zookeeper-power', 'zookeeper-lock'])('%s', (name) => {

@@ -1,5 +1,5 @@
 /**
- * `npm run mutants`: how many mistakes that nobody planted does the simulator find? (docs/POWER.md)
+ * `npm run mutants`: how many mistakes that nobody planted does the simulator find? (docs/concepts/bug-finding.md)
  *
  *     survey     the swarm's runs without a mistake, noting in which of them each mistake would have changed something
  *     trial      one mistake switched on, in some of those runs, until a check breaks
@@ -8,7 +8,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { dirname, join, resolve as absolute } from 'node:path';
-import { allStories, catalogue } from '../../scenarios/catalogue.ts';
+import { allScenarios, catalogue } from '../../scenarios/catalogue.ts';
 import { CommanderError } from 'commander';
 import { integer } from '../../cli/shared/flags.ts';
 import { CliCommand, print } from '../../cli/shared/command.ts';
@@ -78,7 +78,7 @@ class Runner {
 
 /** As a swarm makes them: each seed by every story before the next. */
 function firstRuns(count: number, prefix?: string): Run[] {
-  const stories = prefix === undefined ? catalogue : allStories.filter(({ name }) => name.startsWith(prefix));
+  const stories = prefix === undefined ? catalogue : allScenarios.filter(({ name }) => name.startsWith(prefix));
   return Array.from({ length: count }, (_, at) => ({
     scenario: stories[at % stories.length]?.name ?? '',
     seed: String(1 + Math.floor(at / stories.length)),

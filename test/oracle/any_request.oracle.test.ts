@@ -111,7 +111,7 @@ const ttlSecondsMin = 1000;
 /** A `range_end` that is there and empty: of a range, or of a comparison. */
 const emptyEnd = /1200|820400/;
 
-/** The request without what time or chance would decide; null for what docs/DIFFERENCES.md tells of. */
+/** The request without what time or chance would decide; null for what docs/reference/etcd-differences.md tells of. */
 function comparable({ bytes, read }: Asked): Uint8Array | null {
   if (read === null) return bytes;
   if (endsEtcd34(read) || ownAnswers.has(read.kind)) return null;

@@ -271,14 +271,14 @@ it('every command in running text is run, or it is said why not', () => {
 });
 
 it('the test that README.md shows is the one that `npm run example` runs', () => {
-  expect(read('docs/PROGRAMS.md')).toContain(
+  expect(read('docs/tutorials/test-your-service.md')).toContain(
     blocksOf('README.md').find(({ language }) => language === 'ts')?.text,
   );
 });
 
-it('docs/EXTENDING.md shows the files of examples/service', () => {
+it('docs/how-to/extend.md shows the files of examples/service', () => {
   for (const name of ['server.ts', 'service.ts', 'logins.ts'])
-    expect(read('docs/EXTENDING.md')).toContain(`// ${name}\n${read(`examples/service/${name}`)}`);
+    expect(read('docs/how-to/extend.md')).toContain(`// ${name}\n${read(`examples/service/${name}`)}`);
 });
 
 const serves = (path: string): boolean => /^(?:npx detcd serve|\$ etcd) /m.test(read(path));

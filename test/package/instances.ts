@@ -10,24 +10,24 @@ export const instances: Readonly<Record<string, string>> = {
   'CONTRIBUTING.md': `
 DETCD_UPDATE=1 npm test -- test/etcd/corpus.test.ts
 DETCD_UPDATE=1 npx vitest run test/serve/server/proto.test.ts test/bugs/document.test.ts test/faults/records.test.ts`,
-  'docs/BUGS.md': `
+  'docs/reference/known-bugs.md': `
 npx detcd bugs hunt respond-before-fsync --seeds 3`,
-  'docs/CTL.md': `
+  'docs/reference/ctl.md': `
 npx detcd ctl help
 npx detcd ctl put --help`,
-  'docs/FLEET.md': `
+  'docs/how-to/fleet.md': `
 npx detcd fleet submit --forever --db team
 npx detcd fleet status --db team`,
-  'docs/PROGRAMS.md': `
+  'docs/tutorials/test-your-service.md': `
 npx detcd replay runs/billing-1/trace.detcd --scenario billing.ts --inspect  # until ws://
 echo '{ "name": "billing", "version": "1.0.0", "type": "module" }' > package.json
 npx detcd fleet submit ./billing.ts --forever`,
-  'docs/RECIPES.md': `
+  'docs/reference/recipes.md': `
 npx detcd run recipe-lock --seed 1`,
-  'docs/SCENARIOS.md': `
+  'docs/reference/scenarios.md': `
 npx detcd run power-failure --seed 1 --members 3 --clients 2 --duration 5s --bug respond-before-fsync --history h.jsonl  # either
 npx detcd check h.jsonl  # either`,
-  'docs/SERVE.md': `
+  'docs/how-to/serve.md': `
 npx detcd serve --help
 npx detcd ctl endpoint hashkv --cluster
 etcdctl member add m4 --peer-urls=${peer}
@@ -39,10 +39,10 @@ kill %1
 npx detcd ctl snapshot restore data/member/snap/db --skip-hash-check --data-dir data.restored
 mv data/member/snap data/member/snap.damaged
 npx detcd serve --data-dir data &`,
-  'docs/SHRINKING.md': `
+  'docs/how-to/shrink.md': `
 npx detcd run bug-respond-before-fsync --bug respond-before-fsync --out runs/red  # red
 npx detcd shrink runs/red/trace.detcd`,
-  'docs/SWARM.md': `
+  'docs/how-to/swarm.md': `
 npx detcd swarm --help
 cp two-crashes.ts my-scenario.ts
 npx detcd run ./my-scenario.ts --duration 5s --out mine
@@ -50,7 +50,7 @@ npx detcd check --determinism ./my-scenario.ts --duration 5s
 npx detcd replay mine/trace.detcd --scenario my-scenario.ts
 npx detcd export mine/trace.detcd --member n1 --at 1s n1.etcd --scenario my-scenario.ts
 npx detcd convert mine/trace.detcd mine.jsonl`,
-  'docs/TOOLS.md': `
+  'docs/how-to/data-directories.md': `
 npx detcd import s1.etcd --duration 3s --out imported
 npx detcd replay imported/trace.detcd --import s1.etcd
 npx detcd export imported/trace.detcd --member n1 --at 1s again.etcd --import s1.etcd

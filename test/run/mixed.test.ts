@@ -152,7 +152,7 @@ it('a runtime written with the public exports is swarmed, shrunk, replayed and s
   const seed = /--seed (\d+)/.exec(swarm.out)?.[1] ?? '';
   detcdIn(folder, 'shrink', './coroutines.mjs', '--seed', seed, '--out', 'small');
   const { info } = readRunFile(join(folder, 'small/trace.detcd'));
-  expect(info.interventions).toMatchObject([{ kind: 'crash' }]);
+  expect(info.faultSchedule).toMatchObject([{ kind: 'crash' }]);
   expect(info.lanes[1]).toMatchObject({ name: 'ids', service: 'ids' });
   expect(existsSync(join(folder, 'small/timeline.html'))).toBe(true);
   expect(detcdIn(folder, 'replay', 'small/trace.detcd', '--scenario', './coroutines.mjs').out).toContain(

@@ -47,7 +47,7 @@ describe.skipIf(!hasEtcd)('a directory that a simulated member wrote', () => {
       seed: '1',
       members: 1,
       durationMs: 2000,
-      interventions: [],
+      faultSchedule: [],
       imported: [importDirectory(directory)],
     });
     run.runUntil(60_000_000);

@@ -27,7 +27,7 @@ function open(directory: string, seed: string): Run {
     seed,
     members: 1,
     durationMs: 4000,
-    interventions: [],
+    faultSchedule: [],
     imported,
   });
   run.runUntil(60_000_000);
@@ -112,7 +112,7 @@ describe.skipIf(!hasEtcd)('one directory, two programs', () => {
       seed: 'theirs',
       members: 1,
       durationMs: 2000,
-      interventions: [],
+      faultSchedule: [],
       imported: [imported],
     });
     run.runUntil(100_000_000);

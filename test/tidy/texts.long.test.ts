@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { missingBugs, plantedBugs } from '../../scenarios/bugs/registry.ts';
-import { allStories, unlisted } from '../../scenarios/catalogue.ts';
+import { allScenarios, unlisted } from '../../scenarios/catalogue.ts';
 import { kindSchemas, roleNames } from '../../sim/trace/kinds.ts';
 import { groupNames, plainName } from '../viz/page_model.ts';
 import { root } from './sources.ts';
@@ -19,7 +19,7 @@ const sectionsOf = (language: string): Record<string, Record<string, string>> =>
 function textsOfStories(): string[] {
   const { stories: _, ...others } = sectionsOf('zh');
   return [
-    ...[...allStories, ...unlisted].flatMap(({ description, sometimes }) => [
+    ...[...allScenarios, ...unlisted].flatMap(({ description, sometimes }) => [
       description,
       ...sometimes.map(({ goal }) => goal),
     ]),

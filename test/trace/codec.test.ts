@@ -115,7 +115,7 @@ describe('trace file', () => {
 
   it('a head that lacks something is refused by name', () => {
     const trace = new Trace();
-    for (const name of ['options', 'interventions', 'digest']) {
+    for (const name of ['options', 'faultSchedule', 'digest']) {
       const info = { ...runInfoFor(trace), [name]: undefined };
       const bytes = encodeRunFile({ info: info as unknown as RunInfo, trace });
       expect(() => decodeRunFile(bytes)).toThrow(`expected "${name}" in the run info to be`);

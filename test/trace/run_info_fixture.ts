@@ -9,7 +9,7 @@ export function runInfoFor(trace: Trace): RunInfo {
     sentence: 'Nothing happens.',
     seed: '1',
     options: { members: 1, clients: 1, durationMs: 1000, bugs: [] },
-    interventions: [],
+    faultSchedule: [],
     lanes: [{ id: 0, kind: 'world', name: 'world' }],
     verdict: { passed: true, checks: [], violations: [] },
     summary: {

@@ -27,7 +27,7 @@ describe('branches', () => {
       { atNs: 3, kind: 'heal' },
       { atNs: 8, kind: 'pause', member: 1 },
     ] as const;
-    expect(without(list, 1)).toEqual({ interventions: [list[0]], atNs: 8 });
+    expect(without(list, 1)).toEqual({ faultSchedule: [list[0]], atNs: 8 });
     expect(() => without(list, 2)).toThrow(RangeError);
   });
 });

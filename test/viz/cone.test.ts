@@ -101,7 +101,7 @@ describe('the causal cone', () => {
       story.at(4, lane, 'crash');
       return write;
     });
-    story.at(5, 0, 'intervene', { text: '{"kind":"diskSwap","members":[1,2]}' });
+    story.at(5, 0, 'fault', { text: '{"kind":"diskSwap","members":[1,2]}' });
     const swapped = story.at(6, 1, 'boot', { incarnation: 2 });
     expect(pastOf(story, swapped)).toContain(written[1]);
     expect(pastOf(story, swapped)).not.toContain(written[0]);

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import type { InterventionAction } from '../../sim/faults/intervention.ts';
+import type { FaultAction } from '../../sim/faults/schedule.ts';
 import { eventSentence, modelOf } from './page_model.ts';
 import { headOf, TraceStory } from './story.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import { flagText } from './lanes.ts';
 
-const long = (...actions: readonly InterventionAction[]): string => flagText(actions).long;
+const long = (...actions: readonly FaultAction[]): string => flagText(actions).long;
 
 describe('disk faults', () => {
   it('are told in words', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { InterventionAction } from '../../sim/faults/intervention.ts';
+import type { FaultAction } from '../../sim/faults/schedule.ts';
 import { cutSpans } from './page_model.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import { etcdLanes, flagText } from './lanes.ts';
@@ -7,7 +7,7 @@ import { etcdLanes, flagText } from './lanes.ts';
 const ms = 1_000_000;
 const links = { from: [1], to: [2, 3] };
 
-const told: readonly (readonly [InterventionAction, string, string, boolean])[] = [
+const told: readonly (readonly [FaultAction, string, string, boolean])[] = [
   [
     { kind: 'cut', ...links, only: ['MsgApp', 'MsgVote'] },
     'cut MsgApp MsgVote n1 \u2192 n2 n3',

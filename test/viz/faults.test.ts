@@ -54,7 +54,7 @@ describe('flags', () => {
   it('join interventions of one moment and kind, and tell faults from repairs', () => {
     const story = new TraceStory();
     const say = (at: number, action: object): number =>
-      story.at(at, 0, 'intervene', { text: JSON.stringify(action) });
+      story.at(at, 0, 'fault', { text: JSON.stringify(action) });
     const first = say(100, { kind: 'crash', member: 3, mode: 'drop' });
     story.at(100, 3, 'crash');
     const second = say(100, { kind: 'crash', member: 1, mode: 'drop' });
@@ -76,7 +76,7 @@ describe('flags', () => {
 
   it('survive texts that are no interventions', () => {
     const story = new TraceStory();
-    story.at(1, 0, 'intervene', { text: '{"half' });
+    story.at(1, 0, 'fault', { text: '{"half' });
     expect(flagsOf(story.trace, { lanes: etcdLanes() }).map(({ words }) => words)).toEqual(['{"half']);
   });
 });

@@ -85,10 +85,10 @@ describe('a member’s state, read from a run that is run again', () => {
   it('answers for any time, back and forth, and for a member that is down', () => {
     const looks = new MemberLooks();
     const { info } = runScenario(requestOf(spec('majority-crash', 6000)));
-    const crash = info.interventions.find(({ kind }) => kind === 'crash');
+    const crash = info.faultSchedule.find(({ kind }) => kind === 'crash');
     expect(crash?.kind).toBe('crash');
     if (crash?.kind !== 'crash') return;
-    const of = { ...spec('majority-crash', 6000), interventions: info.interventions };
+    const of = { ...spec('majority-crash', 6000), faultSchedule: info.faultSchedule };
     const ask = (atNs: number): MemberLook =>
       looks.look({ type: 'look', spec: of, member: crash.member, atNs });
     const after = ask(crash.atNs + 1);
@@ -106,13 +106,13 @@ describe('a member’s state, read from a run that is run again', () => {
 describe('a member’s clock, from the faults of the run', () => {
   it.each(['clock-drift', 'clock-steps'])('is the machine’s own: %s', (scenario) => {
     const request = requestOf(spec(scenario, 6000));
-    const { interventions } = runScenario(request).info;
+    const { faultSchedule } = runScenario(request).info;
     const run = openRun(request);
     let touched = 0;
     for (let atNs = 777_777_777; atNs <= 6 * second; atNs += 777_777_777) {
       run.runUntil(atNs);
       for (const { number } of clusterOf(run).processes) {
-        const clock = clockAt(interventions, number, atNs);
+        const clock = clockAt(faultSchedule, number, atNs);
         expect(clock).toEqual(stateAt(run, number, atNs).clock);
         if (!isTrue(clock)) touched++;
       }

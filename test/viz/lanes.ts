@@ -1,5 +1,5 @@
 /** Lanes and labels for tests that have faults but no run. */
-import type { InterventionAction } from '../../sim/faults/intervention.ts';
+import type { FaultAction } from '../../sim/faults/schedule.ts';
 import { layoutOf } from '../../sim/run/layout.ts';
 import { builtInFaults } from '../../sim/services/etcd/faults/index.ts';
 import { etcd } from '../../sim/services/etcd/service.ts';
@@ -11,7 +11,7 @@ export function etcdLanes(members = 5, clients = 3): readonly Lane[] {
 }
 
 /** The English timeline labels of simultaneous faults. */
-export function flagText(actions: readonly InterventionAction[]): { long: string; short: string } {
+export function flagText(actions: readonly FaultAction[]): { long: string; short: string } {
   const { long, short } = builtInFaults.flag(actions, { lanes: etcdLanes() });
   return { long: long.message, short: short.message };
 }

@@ -16,7 +16,7 @@ describe('a live run that goes on', () => {
     trace.append(slice);
     return modelOfColumns(columnsOf(info, trace.columns()));
   };
-  const spec = { scenario: 'calm-days', seed: '1', options: { members: 3, clients: 1 }, interventions: [] };
+  const spec = { scenario: 'calm-days', seed: '1', options: { members: 3, clients: 1 }, faultSchedule: [] };
   const live = new LiveSession(spec, null);
   const start = model(live.advance(100 * ms));
   const elected = model(live.advance(1500 * ms));

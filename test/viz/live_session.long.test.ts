@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../sim/run/run.ts';
-import type { Intervention } from '../../sim/faults/intervention.ts';
+import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { forkRun } from '../../sim/search/timeline.ts';
 import { GrowingTrace } from '../../viz/live/live_run.ts';
 import type { LiveState, RunSpec } from '../../viz/model/worker_protocol.ts';
@@ -14,7 +14,7 @@ const empty: RunSpec = {
   scenario: 'calm-days',
   seed: '3',
   options: { members: 3, clients: 2, durationMs: 4000 },
-  interventions: [],
+  faultSchedule: [],
 };
 
 function scenarioNamed(name: string): NonNullable<ReturnType<typeof findScenario>> {
@@ -38,7 +38,7 @@ describe('a live run', () => {
     take(session.act([{ kind: 'restart', member: 1 }]));
     const last = take(session.advance(1900 * ms));
     const file = session.finish();
-    expect(file.info.interventions.map(({ atNs, kind }) => [atNs >= 700 * ms, kind])).toEqual([
+    expect(file.info.faultSchedule.map(({ atNs, kind }) => [atNs >= 700 * ms, kind])).toEqual([
       [true, 'crash'],
       [true, 'restart'],
     ]);
@@ -57,7 +57,7 @@ describe('a live run', () => {
       members: 3,
       clients: 2,
       durationMs: 1900,
-      interventions: file.info.interventions,
+      faultSchedule: file.info.faultSchedule,
     });
     expect(again.info.digest).toBe(file.info.digest);
   });
@@ -69,11 +69,11 @@ describe('a live run', () => {
     session.act([{ kind: 'pause', member: 2 }]);
     session.advance(1200 * ms);
     const { info } = session.finish();
-    const kinds = info.interventions.map(({ kind }) => kind);
+    const kinds = info.faultSchedule.map(({ kind }) => kind);
     expect(kinds).toContain('pause');
     expect(kinds).toContain('links');
-    const [scenario, { seed, interventions }] = [scenarioNamed('lossy-network'), info];
-    expect(runScenario({ scenario, seed, durationMs: 1200, interventions }).info.digest).toBe(info.digest);
+    const [scenario, { seed, faultSchedule }] = [scenarioNamed('lossy-network'), info];
+    expect(runScenario({ scenario, seed, durationMs: 1200, faultSchedule }).info.digest).toBe(info.digest);
   });
 
   it('does not do what makes no sense, and says what it can not do at all', () => {
@@ -90,8 +90,8 @@ describe('a live run', () => {
 describe('a fork', () => {
   const spec: RunSpec = { scenario: 'majority-crash', seed: '2', options: { durationMs: 1800 } };
   const original = runScenario(requestOf(spec));
-  const recorded = original.info.interventions;
-  const added: Intervention = { atNs: 1_300_000_000, kind: 'pause', member: 1 };
+  const recorded = original.info.faultSchedule;
+  const added: ScheduledFault = { atNs: 1_300_000_000, kind: 'pause', member: 1 };
 
   it.each(['recorded', 'nothing', 'nemesis'] as const)(
     'with %s after it has the digest of the command line\u2019s, and the same past',
@@ -101,7 +101,7 @@ describe('a fork', () => {
       live.act([action]);
       live.advance(Number.MAX_SAFE_INTEGER);
       const file = live.finish();
-      const expected = forkRun(requestOf(spec), recorded, { atNs, rest, interventions: [added] });
+      const expected = forkRun(requestOf(spec), recorded, { atNs, rest, faultSchedule: [added] });
       expect(file.info.digest).toBe(expected.info.digest);
       const past = original.trace.timesNs.subarray(0, original.trace.length).findIndex((at) => at >= atNs);
       expect(past).toBeGreaterThan(100);
@@ -126,11 +126,11 @@ describe('the nearest passing run', () => {
 
   it('does without one intervention, the last that matters', () => {
     const options = { clients: 2, durationMs: 4500, bugs: ['local-reads'] };
-    const asked = { scenario: 'minority-partition', seed: '5', options, interventions: partition };
+    const asked = { scenario: 'minority-partition', seed: '5', options, faultSchedule: partition };
     const broken = runScenario(requestOf(asked));
-    const { interventions } = broken.info;
-    const spec = { ...asked, interventions };
-    expect(interventions.map(({ kind }) => kind)).toEqual(['note', 'cut', 'cut']);
+    const { faultSchedule } = broken.info;
+    const spec = { ...asked, faultSchedule };
+    expect(faultSchedule.map(({ kind }) => kind)).toEqual(['note', 'cut', 'cut']);
     expect(broken.info.verdict.passed).toBe(false);
     const brokenNs = Math.min(...broken.info.verdict.violations.map(({ atNs }) => atNs));
     const found = nearestPassing(
@@ -140,16 +140,16 @@ describe('the nearest passing run', () => {
     );
     expect(found?.without).toBe(1);
     expect(found?.file.info.verdict.passed).toBe(true);
-    const kept = interventions.toSpliced(found?.without ?? -1, 1);
-    expect(runScenario(requestOf({ ...spec, interventions: kept })).info.digest).toBe(
+    const kept = faultSchedule.toSpliced(found?.without ?? -1, 1);
+    expect(runScenario(requestOf({ ...spec, faultSchedule: kept })).info.digest).toBe(
       found?.file.info.digest,
     );
   });
 
   it('is the one without the planted bug when leaving out one thing does not help, or takes too long', () => {
     const options = { clients: 2, durationMs: 4500, bugs: ['local-reads'] };
-    const asked = { scenario: 'minority-partition', seed: '5', options, interventions: partition };
-    const spec = { ...asked, interventions: runScenario(requestOf(asked)).info.interventions };
+    const asked = { scenario: 'minority-partition', seed: '5', options, faultSchedule: partition };
+    const spec = { ...asked, faultSchedule: runScenario(requestOf(asked)).info.faultSchedule };
     const tried: string[] = [];
     const note = (runs: number, of: number): void => void tried.push(`${runs} of ${of}`);
     // Nothing had been done when it broke.
@@ -157,7 +157,7 @@ describe('the nearest passing run', () => {
     const found = nearestPassing({ spec, brokenNs: Infinity }, note, () => true);
     expect(found?.without).toBe(-1);
     expect(found?.file.info.options.bugs).toEqual([]);
-    expect(found?.file.info.interventions).toEqual(spec.interventions);
+    expect(found?.file.info.faultSchedule).toEqual(spec.faultSchedule);
     expect(tried).toEqual(['0 of 1', '2 of 3']);
   });
 });

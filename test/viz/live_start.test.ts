@@ -10,18 +10,18 @@ describe('the address of a live run', () => {
   it('is of an empty cluster, of one with traffic, or of a scenario', () => {
     expect(at('#scenario=leader-isolated')).toBe(null);
     expect(at('#live=on&members=5')).toMatchObject({
-      spec: { scenario: 'empty-cluster', seed: '1', options: { members: 5 }, interventions: [] },
+      spec: { scenario: 'empty-cluster', seed: '1', options: { members: 5 }, faultSchedule: [] },
       toLeader: true,
     });
     const choice = { scenario: '', traffic: true, seed: '4', members: '', clients: '2' };
     expect(at(liveAddress(choice))?.spec).toMatchObject({
       scenario: 'calm-days',
       seed: '4',
-      interventions: [],
+      faultSchedule: [],
     });
     const named = at(liveAddress({ ...choice, scenario: 'leader-isolated', traffic: false }));
     expect(named?.spec.scenario).toBe('leader-isolated');
-    expect(named?.spec.interventions).toBe(undefined);
+    expect(named?.spec.faultSchedule).toBe(undefined);
   });
 
   it('may say how far the run has come; what makes no sense is the usual head start', () => {
@@ -44,7 +44,7 @@ describe('a live run', () => {
     expect(() => live.act([{ ...put, client: 3 }])).toThrow('`client` names 3, which is not a client');
     const { info } = live.finish();
     expect(info.verdict.passed).toBe(true);
-    expect(info.interventions).toEqual([{ atNs: start.toNs + 1e9 + 1, ...put }]);
+    expect(info.faultSchedule).toEqual([{ atNs: start.toNs + 1e9 + 1, ...put }]);
   });
 
   it('names what broke as the verdict does', () => {

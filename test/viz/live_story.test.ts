@@ -2,7 +2,7 @@ import { runInThisContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
 import { findScenario } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../sim/run/run.ts';
-import type { Intervention } from '../../sim/faults/intervention.ts';
+import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { literal, scenarioFile, storyLine, testFile } from '../../viz/live/story_file.ts';
 import { entryOf } from '../../viz/worker/requests.ts';
@@ -10,15 +10,15 @@ import { known, savedRun, scenarioIn } from './live_story.ts';
 
 const calm = entryOf(known('calm-days'));
 
-function infoWith(interventions: readonly Intervention[]): RunInfo {
-  return runScenario({ scenario: known('calm-days'), seed: '4', durationMs: 1200, interventions }).info;
+function infoWith(faultSchedule: readonly ScheduledFault[]): RunInfo {
+  return runScenario({ scenario: known('calm-days'), seed: '4', durationMs: 1200, faultSchedule }).info;
 }
 
 describe('a run that is saved as a test', () => {
   it.each(['lossy-network', 'uneven-links'])('of %s has the digest of that run', (name) => {
     const saved = savedRun(name, '3', 1500);
-    expect(saved?.original.interventions.length).toBeGreaterThan(0);
-    expect(saved?.again.interventions).toEqual(saved?.original.interventions);
+    expect(saved?.original.faultSchedule.length).toBeGreaterThan(0);
+    expect(saved?.again.faultSchedule).toEqual(saved?.original.faultSchedule);
     expect(saved?.again.digest).toBe(saved?.original.digest);
   });
 
@@ -42,23 +42,23 @@ describe('a run that is saved as a test', () => {
     // Under a name of its own the world draws otherwise; what is done is the same.
     const own = runScenario({ scenario: scenarioIn(saved.text), seed: '4' }).info;
     expect(own.scenario).toBe('calm-days-4-crash-n2');
-    expect(own.interventions).toEqual(info.interventions);
+    expect(own.faultSchedule).toEqual(info.faultSchedule);
   });
 
   it('says what clients were asked for by hand, also of a cluster in which nothing else happens', () => {
     const scenario = findScenario('empty-cluster');
     if (scenario === undefined) throw new Error('no empty cluster');
-    const interventions: readonly Intervention[] = [
+    const faultSchedule: readonly ScheduledFault[] = [
       { atNs: 1_500_000_000, kind: 'call', client: 1, request: { kind: 'put', key: 'a', value: "it's" } },
       { atNs: 1_600_000_000, kind: 'call', client: 2, request: { kind: 'get', key: 'a', via: 2 } },
     ];
-    const { info } = runScenario({ scenario, seed: '4', durationMs: 2000, interventions });
+    const { info } = runScenario({ scenario, seed: '4', durationMs: 2000, faultSchedule });
     const saved = testFile(info, entryOf(scenario), 'by hand');
     if (saved.kind === 'none') throw new Error(saved.why);
     expect(saved.text).toContain("nemesis.call(1, { kind: 'put', key: 'a', value: 'it\\'s' });");
     expect(saved.text).toContain('  *workload() {},');
     const again = runScenario({ scenario: scenarioIn(saved.text), seed: '4' }).info;
-    expect(again.interventions).toEqual(info.interventions);
+    expect(again.faultSchedule).toEqual(info.faultSchedule);
     expect(again.digest).toBe(info.digest);
   });
 
@@ -71,7 +71,7 @@ describe('a run that is saved as a test', () => {
     expect(why(info)).toBe('');
     expect(why({ ...info, scenario: 'recipe-lock' })).toMatch(/the clients of recipe-lock do what/);
     const rot = { atNs: 1, kind: 'diskRot', member: 1, file: 'a', bits: [1] } as const;
-    expect(why({ ...info, interventions: [rot] })).toMatch(/it has diskRot/);
+    expect(why({ ...info, faultSchedule: [rot] })).toMatch(/it has diskRot/);
     expect(why({ ...info, options: { ...info.options, load: [{ client: 1, operations: [] }] } })).toMatch(
       /only a part of its clients' load/,
     );
@@ -79,7 +79,7 @@ describe('a run that is saved as a test', () => {
 });
 
 describe('the lines of a story', () => {
-  const lines: readonly (readonly [string, Intervention])[] = [
+  const lines: readonly (readonly [string, ScheduledFault])[] = [
     [
       `nemesis.hold([1], [2, 3], ['MsgApp']);`,
       { atNs: 1, kind: 'hold', from: [1], to: [2, 3], only: ['MsgApp'] },

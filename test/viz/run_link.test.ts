@@ -2,7 +2,7 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { catalogue } from '../../scenarios/catalogue.ts';
 import { runScenario } from '../../sim/run/run.ts';
-import type { Intervention } from '../../sim/faults/intervention.ts';
+import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { Session } from '../../viz/drawing/session.ts';
 import { type Act, actsOn, shapeOf } from '../../viz/live/acts.ts';
 import {
@@ -48,7 +48,7 @@ const anyAct: fc.Arbitrary<Act> = fc
   )
   .chain((target) => fc.constantFrom(...actsOn(target, shape)));
 
-const anyIntervention: fc.Arbitrary<Intervention> = fc
+const anyIntervention: fc.Arbitrary<ScheduledFault> = fc
   .tuple(anyAct, fc.integer({ min: 1, max: 6e11 }))
   .chain(([{ actions }, atNs]) => fc.constantFrom(...actions).map((action) => ({ atNs, ...action })));
 
@@ -67,12 +67,12 @@ function addressOf(words: URLSearchParams): URL {
 describe('a link to a run', () => {
   it('holds 50 interventions of any kind that the menus have in 2,000 characters, and gives them back', async () => {
     await fc.assert(
-      fc.asyncProperty(anyList, async (interventions) => {
+      fc.asyncProperty(anyList, async (faultSchedule) => {
         const spec: RunSpec = {
           scenario: 'watch-behind-snapshots',
           seed: '9007199254740991',
           options: { members: 5, clients: 8, durationMs: 600_000, bugs: ['respond-before-fsync'] },
-          interventions,
+          faultSchedule,
         };
         const words = await runWords(spec, found);
         for (const name of ['from', 'to', 'sel']) words.set(name, '600000000000');
@@ -136,9 +136,9 @@ describe('a link to a run', () => {
       'iv: expected a list of interventions, found text that is cut short',
     );
     await expect(unpack('%%%')).rejects.toThrow('iv: expected a list of interventions');
-    const packed = await pack({ interventions: [{ atNs: 5, kind: 'pause', member: 9 }] });
-    const { interventions } = await unpack(packed);
-    expect(() => requestOf({ scenario: 'calm-days', seed: '1', options: {}, interventions })).toThrow(
+    const packed = await pack({ faultSchedule: [{ atNs: 5, kind: 'pause', member: 9 }] });
+    const { faultSchedule } = await unpack(packed);
+    expect(() => requestOf({ scenario: 'calm-days', seed: '1', options: {}, faultSchedule })).toThrow(
       /`member` names 9, which is not a machine/,
     );
   });

@@ -15,7 +15,7 @@ describe('the disk at an event', () => {
   const renamed = story.at(5, 1, 'rename', { file: 'member/wal', toFile: 'member/old' });
   const lie = story.at(6, 1, 'diskFault', { text: 'lying sync' });
   const crash = story.at(7, 1, 'crash');
-  const swap = story.at(8, 0, 'intervene', { text: '{"kind":"diskSwap","members":[1,2]}' });
+  const swap = story.at(8, 0, 'fault', { text: '{"kind":"diskSwap","members":[1,2]}' });
   const after = story.at(9, 2, 'boot', { incarnation: 2 });
   const model = modelOf({ info: headOf(), trace: story.trace });
   const risk = (lane: number, event: number): unknown[] =>

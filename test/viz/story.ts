@@ -1,4 +1,4 @@
-import type { Intervention } from '../../sim/faults/intervention.ts';
+import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { Kind, type KindName, kindSchemas } from '../../sim/trace/kinds.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import type { Lane } from '../../sim/base/lane.ts';
@@ -50,7 +50,7 @@ export const threeMembers: readonly Lane[] = [
 export function headOf(
   change: {
     readonly violations?: readonly Violation[];
-    readonly interventions?: readonly Intervention[];
+    readonly faultSchedule?: readonly ScheduledFault[];
     readonly linearizations?: RunInfo['linearizations'];
     readonly virtualMs?: number;
   } = {},
@@ -62,7 +62,7 @@ export function headOf(
     sentence: 'Something happens.',
     seed: '1',
     options: { members: 3, clients: 1, durationMs: change.virtualMs ?? 1000, bugs: [] },
-    interventions: change.interventions ?? [],
+    faultSchedule: change.faultSchedule ?? [],
     lanes: threeMembers,
     verdict: { passed: violations.length === 0, checks: [], violations },
     summary: {

@@ -1,4 +1,4 @@
-import type { Intervention, InterventionAction } from '../../sim/faults/intervention.ts';
+import type { ScheduledFault, FaultAction } from '../../sim/faults/schedule.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import type { Trace } from '../../sim/trace/trace.ts';
 import { SyntheticClients } from './synthetic_clients.ts';
@@ -32,7 +32,7 @@ const type = { app: 3, appResp: 4, vote: 5, voteResp: 6, heartbeat: 8, heartbeat
 /** Looks like Raft in the trace: roles, votes, messages, syncs. It keeps no log and promises nothing. */
 export class SyntheticCluster {
   readonly members: SyntheticMember[] = [];
-  readonly interventions: Intervention[] = [];
+  readonly faultSchedule: ScheduledFault[] = [];
   readonly violations: Violation[] = [];
   readonly statusCounts = [0, 0, 0];
   readonly messageCounts = { sent: 0, delivered: 0, dropped: 0 };
@@ -110,10 +110,10 @@ export class SyntheticCluster {
     for (const argument of [3, 1 + this.random(4), this.random(2), 1, -1]) trace.argument(argument);
   }
 
-  intervene(action: InterventionAction): number {
-    const intervention: Intervention = { atNs: this.queue.nowNs, ...action };
-    this.interventions.push(intervention);
-    return this.trace.add(Kind.intervene, 0, -1, this.trace.string(JSON.stringify(action)));
+  inject(action: FaultAction): number {
+    const intervention: ScheduledFault = { atNs: this.queue.nowNs, ...action };
+    this.faultSchedule.push(intervention);
+    return this.trace.add(Kind.fault, 0, -1, this.trace.string(JSON.stringify(action)));
   }
 
   linearizations(): { key: string; operations: number[] }[] {

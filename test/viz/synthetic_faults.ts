@@ -17,12 +17,12 @@ export function scheduleFaults(cluster: SyntheticCluster, queue: EventQueue): vo
 
 function cut(cluster: SyntheticCluster, from: number[], to: number[]): void {
   for (const a of from) for (const b of to) cluster.cuts.add(`${a}>${b}`);
-  cluster.intervene({ kind: 'cut', from, to });
+  cluster.inject({ kind: 'cut', from, to });
 }
 
 function heal(cluster: SyntheticCluster): void {
   cluster.cuts.clear();
-  cluster.intervene({ kind: 'heal' });
+  cluster.inject({ kind: 'heal' });
 }
 
 function isolateLeader(cluster: SyntheticCluster, queue: EventQueue): void {
@@ -37,9 +37,9 @@ function isolateLeader(cluster: SyntheticCluster, queue: EventQueue): void {
 function crashFollower(cluster: SyntheticCluster, queue: EventQueue): void {
   const victim = cluster.members.find((member) => member.up && member.role === 0);
   if (victim === undefined) return;
-  cluster.crash(victim, cluster.intervene({ kind: 'crash', member: victim.number, mode: 'drop' }));
+  cluster.crash(victim, cluster.inject({ kind: 'crash', member: victim.number, mode: 'drop' }));
   queue.after(1500 * ms, () => {
-    cluster.intervene({ kind: 'restart', member: victim.number });
+    cluster.inject({ kind: 'restart', member: victim.number });
     cluster.boot(victim);
   });
 }
@@ -47,10 +47,10 @@ function crashFollower(cluster: SyntheticCluster, queue: EventQueue): void {
 function badLinks(cluster: SyntheticCluster, queue: EventQueue): void {
   const links = { duplicatePer10k: 100, reorderPer10k: 500, delayMinNs: 200_000, delayMeanNs: 800_000 };
   cluster.lossPer10k = 900;
-  cluster.intervene({ kind: 'links', lossPer10k: 900, ...links });
+  cluster.inject({ kind: 'links', lossPer10k: 900, ...links });
   queue.after(1800 * ms, () => {
     cluster.lossPer10k = 20;
-    cluster.intervene({ kind: 'links', lossPer10k: 20, ...links });
+    cluster.inject({ kind: 'links', lossPer10k: 20, ...links });
   });
 }
 
@@ -58,11 +58,11 @@ function pauseOne(cluster: SyntheticCluster, queue: EventQueue): void {
   const victim = cluster.leader() ?? cluster.members[0];
   if (victim === undefined) return;
   victim.paused = true;
-  const cause = cluster.intervene({ kind: 'pause', member: victim.number });
+  const cause = cluster.inject({ kind: 'pause', member: victim.number });
   cluster.trace.add(Kind.pause, victim.number, cause);
   queue.after(1700 * ms, () => {
     victim.paused = false;
-    const resume = cluster.intervene({ kind: 'resume', member: victim.number });
+    const resume = cluster.inject({ kind: 'resume', member: victim.number });
     cluster.trace.add(Kind.resume, victim.number, resume);
   });
 }

@@ -77,7 +77,7 @@ function head(cluster: SyntheticCluster, options: SyntheticOptions): RunInfo {
       durationMs: Math.ceil(trace.nowNs / 1e6),
       bugs: [],
     },
-    interventions: cluster.interventions,
+    faultSchedule: cluster.faultSchedule,
     lanes: lanesOf(options),
     verdict: {
       passed: !violated,

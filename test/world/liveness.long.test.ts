@@ -192,7 +192,7 @@ describe('the end of a run', () => {
     for (const seed of ['1', '2', '3', '4', '5', '6']) {
       const { info, trace } = runScenario({ scenario: halfDown, seed });
       expect(info.verdict.violations).toEqual([]);
-      const cuts = eventsOfKind(trace, 'intervene')
+      const cuts = eventsOfKind(trace, 'fault')
         .map((row) => JSON.parse(trace.text(row, 0)) as { readonly kind: string; readonly from: number[] })
         .filter(({ kind }) => kind === 'cut');
       // Three members and the client of one side, two members on the other.
@@ -206,7 +206,7 @@ describe('the end of a run', () => {
     const scenario = { ...halfDown, windDownMs: 1000 };
     const { info, trace } = runScenario({ scenario, seed: '1' });
     expect(info.verdict.violations.filter(({ id }) => id === 'etcd/progress')).toEqual([]);
-    const rows = eventsOfKind(trace, 'intervene')
+    const rows = eventsOfKind(trace, 'fault')
       .concat(eventsOfKind(trace, 'note'))
       .sort((a, b) => a - b);
     const said = rows.map((row) => trace.text(row, 0));

@@ -31,8 +31,8 @@ function copyDocuments() {
   write('examples/index.md', read(root, 'examples/README.md') + exampleSources());
   write('index.md', read(pages, 'index.md').replace('](examples)', '](examples/index.md)'));
   write(
-    'docs/PROGRAMS.md',
-    read(pages, 'docs/PROGRAMS.md').replace('](../examples)', '](../examples/index.md)'),
+    'docs/tutorials/test-your-service.md',
+    read(pages, 'docs/tutorials/test-your-service.md').replace('](../examples)', '](../examples/index.md)'),
   );
 }
 

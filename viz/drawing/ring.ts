@@ -334,7 +334,7 @@ export class Ring {
 
   /** What a link was given as its own least delay; 0 for none. */
   private delayOf(from: number, to: number): number {
-    const last = this.model.info.interventions.findLast(
+    const last = this.model.info.faultSchedule.findLast(
       (each) =>
         each.kind === 'link' && each.atNs <= this.atNs && each.from.includes(from) && each.to.includes(to),
     );

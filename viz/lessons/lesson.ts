@@ -183,7 +183,7 @@ export function done(
   kind: string,
   where: (action: Readonly<Record<string, unknown>>) => boolean = () => true,
 ): Find {
-  return event('intervene', (run, at) => {
+  return event('fault', (run, at) => {
     const action = JSON.parse(run.trace.text(at, 0)) as Readonly<Record<string, unknown>>;
     return action['kind'] === kind && where(action);
   });

@@ -3,7 +3,7 @@
  * what is made of several, such as a partition, and calls of clients are put together here.
  */
 import type { ClientCall } from '../../sim/services/etcd/faults/client.ts';
-import { type InterventionAction } from '../../sim/faults/intervention.ts';
+import { type FaultAction } from '../../sim/faults/schedule.ts';
 import type { MessageTypeName } from '../../core/raft/message_names.ts';
 import type { Lane } from '../../sim/base/lane.ts';
 import { later, t, translated, translatedMessage } from '../model/text.ts';
@@ -17,7 +17,7 @@ export interface Act {
   /** In the current language. */
   readonly words: string;
   readonly group: string;
-  readonly actions: readonly InterventionAction[];
+  readonly actions: readonly FaultAction[];
   /** A form asks for the particulars first, and begins with this; `actions` is then only the plainest of its kind. */
   readonly asks?: CallStart;
 }
@@ -151,7 +151,7 @@ function callActs(group: string, client: number, via: number, kinds: readonly Cl
 }
 
 /** Both ways between two groups. */
-function apart(one: readonly number[], other: readonly number[]): InterventionAction[] {
+function apart(one: readonly number[], other: readonly number[]): FaultAction[] {
   return [
     { kind: 'cut', from: one, to: other },
     { kind: 'cut', from: other, to: one },

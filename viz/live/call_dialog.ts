@@ -1,12 +1,12 @@
 /** The form for a client's call, with the fields that its kind has. Fetched when somebody first asks. */
 import type { ClientCall } from '../../sim/services/etcd/faults/client.ts';
-import type { InterventionAction } from '../../sim/faults/intervention.ts';
+import type { FaultAction } from '../../sim/faults/schedule.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
 import { later, t, translated } from '../model/text.ts';
 import type { CallStart, Shape } from './acts.ts';
 
 export interface CallRequest {
-  readonly action: Extract<InterventionAction, { kind: 'call' }>;
+  readonly action: Extract<FaultAction, { kind: 'call' }>;
   /** The run is to go on until there is an answer. */
   readonly goOn: boolean;
 }

@@ -1,6 +1,6 @@
 /** Asking a client by hand: a form, an intervention, and what came of it in a list below the live run's bar. */
 import { durationText } from '../../sim/faults/fault.ts';
-import { type InterventionAction } from '../../sim/faults/intervention.ts';
+import { type FaultAction } from '../../sim/faults/schedule.ts';
 import { argument, Kind } from '../../sim/trace/kinds.ts';
 import { momentText } from '../../sim/base/moment_text.ts';
 import { h, replaceChildren } from '../drawing/dom.ts';
@@ -16,9 +16,9 @@ const answerNsMax = 3_000_000_000;
 
 interface ClientCallsHost {
   /** Does it now to the live run; whether anything was done. */
-  readonly actNow: (actions: readonly InterventionAction[]) => Promise<boolean>;
+  readonly actNow: (actions: readonly FaultAction[]) => Promise<boolean>;
   /** Asks how a fork with it is to go on. */
-  readonly askFork: (actions: readonly InterventionAction[], target: string, atNs: number) => void;
+  readonly askFork: (actions: readonly FaultAction[], target: string, atNs: number) => void;
   readonly complain: (words: string) => void;
 }
 
@@ -69,7 +69,7 @@ export class ClientCalls {
   }
 }
 
-type AskedAction = Extract<InterventionAction, { kind: 'call' }>;
+type AskedAction = Extract<FaultAction, { kind: 'call' }>;
 
 /** What a client was asked for by hand, and what came of it so far. */
 interface Answer {
@@ -93,8 +93,8 @@ class Answers {
   of(model: RunModel, last: number): readonly Answer[] {
     const { trace } = model;
     for (; this.seen < trace.length; this.seen++) {
-      if (trace.kinds[this.seen] !== Kind.intervene) continue;
-      const action = JSON.parse(trace.text(this.seen, 0)) as InterventionAction;
+      if (trace.kinds[this.seen] !== Kind.fault) continue;
+      const action = JSON.parse(trace.text(this.seen, 0)) as FaultAction;
       if (action.kind === 'call') this.asked.push({ event: this.seen, action });
     }
     return this.asked
@@ -147,8 +147,8 @@ function heard(model: RunModel, event: number, opened: number | undefined): Omit
 /** The last event at which a client was asked by hand; -1 for none. */
 function lastAsked({ trace }: RunModel): number {
   for (let row = trace.length - 1; row >= 0; row--) {
-    if (trace.kinds[row] !== Kind.intervene) continue;
-    const { kind } = JSON.parse(trace.text(row, 0)) as InterventionAction;
+    if (trace.kinds[row] !== Kind.fault) continue;
+    const { kind } = JSON.parse(trace.text(row, 0)) as FaultAction;
     if (kind === 'call') return row;
   }
   return -1;

@@ -1,5 +1,5 @@
 /** Two dialogs: how a fork is to go on, and the list of all runs that were made of one. Fetched when somebody first asks. */
-import { type Intervention, isWord } from '../../sim/faults/intervention.ts';
+import { type ScheduledFault, isAnnotation } from '../../sim/faults/schedule.ts';
 import { momentText } from '../../sim/base/moment_text.ts';
 import { button, type Child, h, replaceChildren } from '../drawing/dom.ts';
 import { later, t, translated, translatedMessage } from '../model/text.ts';
@@ -108,12 +108,12 @@ export class ForksDialog {
   }
 
   private done({ run }: Branch<LoadedRun>): Child[] {
-    const { interventions } = run.model.info;
-    const rows = interventions.slice(0, shownMax).map((each, at) => this.doneRow(each, at, run.model.info));
-    const more = interventions.length - rows.length;
+    const { faultSchedule } = run.model.info;
+    const rows = faultSchedule.slice(0, shownMax).map((each, at) => this.doneRow(each, at, run.model.info));
+    const more = faultSchedule.length - rows.length;
     return [
       h('h3', {}, t`What was done in it`),
-      interventions.length === 0
+      faultSchedule.length === 0
         ? h('p', { class: 'quiet' }, t`Nothing.`)
         : h('ul', { class: 'done-list', tabindex: 0, 'aria-label': t`What was done` }, ...rows),
       more > 0 ? h('p', { class: 'quiet' }, t`and ${more} more`) : null,
@@ -136,7 +136,7 @@ export class ForksDialog {
     );
   }
 
-  private doneRow(each: Intervention, at: number, info: FaultNames): HTMLElement {
+  private doneRow(each: ScheduledFault, at: number, info: FaultNames): HTMLElement {
     const long = translatedMessage(builtInFaults.flag([each], info).long);
     return h(
       'li',
@@ -144,7 +144,7 @@ export class ForksDialog {
       h('span', { class: 'quiet' }, moment(each.atNs)),
       h('span', {}, long),
       // What was only said can't be left undone.
-      isWord(each)
+      isAnnotation(each)
         ? null
         : button(t`Leave out`, t`Leave out: ${long}, at ${moment(each.atNs)}`, () =>
             this.actions.leaveOut(at),

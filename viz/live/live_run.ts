@@ -2,7 +2,7 @@
  * A run that goes on in a worker while a person looks at it. Each answer of the worker brings the events since the last one; all that is drawn
  * is derived anew from the whole trace, so a longer run is redrawn less often. Fetched late.
  */
-import type { InterventionAction } from '../../sim/faults/intervention.ts';
+import type { FaultAction } from '../../sim/faults/schedule.ts';
 import type { TraceColumns } from '../../sim/trace/codec.ts';
 import { arityOfKind } from '../../sim/trace/kinds.ts';
 import { columnsOf } from '../model/build_columns.ts';
@@ -153,7 +153,7 @@ export class LiveRun {
   }
 
   /** Returns how many of the actions made sense now. */
-  async act(actions: readonly InterventionAction[]): Promise<number> {
+  async act(actions: readonly FaultAction[]): Promise<number> {
     this.isChanged = true;
     const state = await this.ask({ type: 'act', actions });
     this.redraw();

@@ -35,6 +35,6 @@ export function liveStart(address: URL): LiveStart | null {
   const toLeader = !named;
   if (scenario !== '') return { spec: { scenario, seed, options }, toNs, toLeader };
   const busy = words.get('traffic') === 'on';
-  const empty = { scenario: busy ? busyCluster : emptyCluster, seed, options, interventions: [] };
+  const empty = { scenario: busy ? busyCluster : emptyCluster, seed, options, faultSchedule: [] };
   return { spec: empty, toNs, toLeader };
 }

@@ -323,7 +323,7 @@ export class RunControls {
   }
 
   private doneWords(at: number): string {
-    const done = this.view.session.model.info.interventions[at];
+    const done = this.view.session.model.info.faultSchedule[at];
     return done === undefined
       ? ''
       : t`${translatedMessage(builtInFaults.flag([done], this.view.session.model.info).long)} at ${moment(done.atNs)}`;

@@ -4,7 +4,7 @@
  */
 import * as z from 'zod';
 import { arrayOf } from '../../sim/base/input.ts';
-import type { Intervention } from '../../sim/faults/intervention.ts';
+import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { parsedJson } from '../../sim/trace/outside.ts';
 import type { ClientLoad, RunInfo } from '../../sim/trace/run_info.ts';
 import { loadSchema } from '../../sim/trace/run_info_schema.ts';
@@ -19,7 +19,7 @@ const linkVersion = '1';
 const digestDigits = 8;
 
 /** What a run is a function of, as its file says. With its list: a link to it does not ask the scenario again. */
-export function specOf({ scenario, seed, options, interventions }: RunInfo): Required<RunSpec> {
+export function specOf({ scenario, seed, options, faultSchedule }: RunInfo): Required<RunSpec> {
   const { members, clients, durationMs, bugs, load, knobs = {} } = options;
   return {
     scenario,
@@ -32,7 +32,7 @@ export function specOf({ scenario, seed, options, interventions }: RunInfo): Req
       ...(bugs.length === 0 ? {} : { bugs }),
       ...(load === undefined ? {} : { load }),
     },
-    interventions,
+    faultSchedule,
   };
 }
 
@@ -50,7 +50,7 @@ export function whyNotRunnable({ scenario, options }: RunInfo, known: readonly s
 
 /** The words of a link to a run, without the view. */
 export async function runWords(
-  { scenario, seed, options, interventions }: RunSpec,
+  { scenario, seed, options, faultSchedule }: RunSpec,
   info: Pick<RunInfo, 'build' | 'digest'>,
 ): Promise<URLSearchParams> {
   const { members, clients, durationMs, bugs, load, knobs } = options;
@@ -59,8 +59,8 @@ export async function runWords(
   for (const [name, value] of Object.entries(sizes)) if (value !== undefined) words.set(name, String(value));
   if (bugs !== undefined && bugs.length > 0) words.set('bugs', bugs.join(','));
   if (knobs !== undefined) words.set('knobs', knobWords(knobs));
-  if (interventions !== undefined || load !== undefined) {
-    const list: PackedList = { interventions: interventions ?? [], ...(load === undefined ? {} : { load }) };
+  if (faultSchedule !== undefined || load !== undefined) {
+    const list: PackedList = { faultSchedule: faultSchedule ?? [], ...(load === undefined ? {} : { load }) };
     words.set('iv', await pack(list));
   }
   words.set('digest', info.digest.slice(0, digestDigits));
@@ -75,8 +75,8 @@ export async function specOfLink(address: URL): Promise<RunSpec | null> {
   const spec = { scenario, seed: words.get('seed') ?? '1', options: liveOptions(words) };
   const packed = words.get('iv');
   if (packed === null) return spec;
-  const { interventions, load } = await unpack(packed);
-  return { ...spec, options: { ...spec.options, ...(load === undefined ? {} : { load }) }, interventions };
+  const { faultSchedule, load } = await unpack(packed);
+  return { ...spec, options: { ...spec.options, ...(load === undefined ? {} : { load }) }, faultSchedule };
 }
 
 /** What to say when a link was made of a run that is not the one that came out; null when all is well. */
@@ -106,15 +106,15 @@ class PackedListError extends Error {
 
 /** What a link adds to a scenario and a seed. */
 interface PackedList {
-  readonly interventions: readonly Intervention[];
+  readonly faultSchedule: readonly ScheduledFault[];
   readonly load?: readonly ClientLoad[];
 }
 
-export async function pack({ interventions, load }: PackedList): Promise<string> {
+export async function pack({ faultSchedule, load }: PackedList): Promise<string> {
   const forms: string[][] = [];
   const places = new Map<string, number>();
   let beforeNs = 0;
-  const rows = interventions.map(({ atNs, kind, ...rest }) => {
+  const rows = faultSchedule.map(({ atNs, kind, ...rest }) => {
     const fields = Object.entries(rest).filter(([, value]) => value !== undefined);
     const form = [kind, ...fields.map(([name]) => name)];
     const key = form.join();
@@ -146,14 +146,14 @@ export async function unpack(packed: string): Promise<PackedList> {
     throw new PackedListError(t`iv: expected a list of interventions, found something else`);
   const [forms, rows, load] = value as Packed;
   let atNs = 0;
-  const interventions = rows.map(([place, sinceNs, ...values]) => {
+  const faultSchedule = rows.map(([place, sinceNs, ...values]) => {
     const [kind, ...names] = forms[place] ?? [];
     if (kind === undefined || names.length !== values.length)
       throw new PackedListError(t`iv: expected every intervention to have a form of the list`);
     atNs += sinceNs;
     return { atNs, kind, ...Object.fromEntries(names.map((name, at) => [name, values[at]])) };
-  }) as unknown as readonly Intervention[];
-  return { interventions, ...(load === undefined ? {} : { load }) };
+  }) as unknown as readonly ScheduledFault[];
+  return { faultSchedule, ...(load === undefined ? {} : { load }) };
 }
 
 type Packed = readonly [

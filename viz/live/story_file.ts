@@ -1,5 +1,5 @@
 /** What was done to a run as a file of its own: a scenario for the command line, or a test. Fetched when somebody saves one. */
-import { type Intervention } from '../../sim/faults/intervention.ts';
+import { type ScheduledFault } from '../../sim/faults/schedule.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { t } from '../model/text.ts';
 import type { CatalogueEntry } from '../model/worker_protocol.ts';
@@ -63,7 +63,7 @@ function whyNoStory(info: RunInfo, { etcdOptions }: CatalogueEntry): string | nu
     return t`the clients of ${info.scenario} do what a file of its own can't say; save the trace`;
   if (info.options.load !== undefined)
     return t`only a part of its clients' load is left, which a file of its own can't say; save the trace`;
-  const unsaid = info.interventions.find((done) => storyLine(done) === null);
+  const unsaid = info.faultSchedule.find((done) => storyLine(done) === null);
   return unsaid === undefined
     ? null
     : t`it has ${unsaid.kind}, which a scenario's story has no word for; save the trace`;
@@ -112,13 +112,13 @@ function reachedGoals(info: RunInfo): string[] {
   );
 }
 
-function isSaid({ interventions }: RunInfo, goal: string): boolean {
-  return interventions.some((done) => done.kind === 'goal' && done.goal === goal);
+function isSaid({ faultSchedule }: RunInfo, goal: string): boolean {
+  return faultSchedule.some((done) => done.kind === 'goal' && done.goal === goal);
 }
 
-function nemesisLines({ interventions }: RunInfo): string[] {
+function nemesisLines({ faultSchedule }: RunInfo): string[] {
   let nowNs = 0;
-  return interventions.flatMap((done) => {
+  return faultSchedule.flatMap((done) => {
     const sleepNs = done.atNs - nowNs;
     nowNs = done.atNs;
     const line = storyLine(done) ?? '';
@@ -179,7 +179,7 @@ export const registerLoads: Readonly<Record<string, Readonly<Record<string, numb
 };
 
 /** An intervention in the words that a scenario's nemesis is written in; null for what they have no word for. */
-export function storyLine(intervention: Intervention): string | null {
+export function storyLine(intervention: ScheduledFault): string | null {
   const { atNs: _, ...action } = intervention;
   const done = builtInFaults.find(action)?.line?.(action, literal) ?? null;
   return done === null ? null : `nemesis.${done};`;

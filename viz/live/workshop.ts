@@ -6,7 +6,7 @@
  *         without     from 3.4 s   a fork of the fork
  */
 import { durationText } from '../../sim/faults/fault.ts';
-import type { Intervention, InterventionAction } from '../../sim/faults/intervention.ts';
+import type { ScheduledFault, FaultAction } from '../../sim/faults/schedule.ts';
 import type { RunInfo } from '../../sim/trace/run_info.ts';
 import { leaderOf } from '../model/members.ts';
 import { readRunFile } from '../model/read_run_file.ts';
@@ -49,8 +49,8 @@ interface Underway {
 }
 
 /** Whether something can be left out of a run that broke a guarantee. */
-export function hasNearest({ verdict, interventions, options }: RunInfo): boolean {
-  return !verdict.passed && interventions.length + options.bugs.length > 0;
+export function hasNearest({ verdict, faultSchedule, options }: RunInfo): boolean {
+  return !verdict.passed && faultSchedule.length + options.bugs.length > 0;
 }
 
 /** Nobody waits longer than this for the first leader. */
@@ -130,16 +130,16 @@ export class Workshop {
   async fork(
     shown: RunModel,
     atNs: number,
-    actions: readonly InterventionAction[],
+    actions: readonly FaultAction[],
     { name, rest, how }: ForkChoice,
   ): Promise<void> {
-    const { interventions, ...spec } = specOf(shown.info);
+    const { faultSchedule, ...spec } = specOf(shown.info);
     const endNs = (spec.options.durationMs ?? 0) * 1e6;
     if (atNs >= endNs)
       throw new Error(t`a fork must be before the end of the load, at ${durationText(endNs)}`);
     await this.keepLive();
     const durationMs = how === 'live' ? liveDurationMs : spec.options.durationMs;
-    const point: ForkPoint = { atNs: Math.max(1, Math.round(atNs)), rest, recorded: interventions };
+    const point: ForkPoint = { atNs: Math.max(1, Math.round(atNs)), rest, recorded: faultSchedule };
     const options = { ...spec.options, ...(durationMs === undefined ? {} : { durationMs }) };
     const live = await openLive({ ...spec, options }, point, 0);
     this.underway = { live, name, atNs: point.atNs, parent: this.branches?.shown.id ?? -1 };
@@ -193,8 +193,8 @@ export class Workshop {
     const { branches } = this;
     if (branches === null) return;
     const spec = specOf(branches.shown.run.model.info);
-    const { interventions, atNs } = without(spec.interventions, at);
-    const bytes = await runLive({ ...spec, interventions }, () => undefined);
+    const { faultSchedule, atNs } = without(spec.faultSchedule, at);
+    const bytes = await runLive({ ...spec, faultSchedule }, () => undefined);
     const run = await loaded(bytes);
     branches.add(name, atNs, run);
     await this.present(run);
@@ -218,7 +218,7 @@ export class Workshop {
     const answer = await ask({ type: 'nearest', spec, brokenNs }, hear, stop);
     if (answer.type === 'error') throw new MessageError(answer.error);
     if (answer.type !== 'nearest') throw new Error(`the worker answered nearest with ${answer.type}`);
-    const atNs = spec.interventions[answer.without]?.atNs ?? 0;
+    const atNs = spec.faultSchedule[answer.without]?.atNs ?? 0;
     const added = branches.add(nameOf(answer.without), atNs, await loaded(answer.bytes), shown.id);
     branches.show(shown.id);
     return added;
@@ -316,10 +316,10 @@ export class Branches<Run> {
 
 /** A list without one entry, and when the run without it begins to differ. */
 export function without(
-  list: readonly Intervention[],
+  list: readonly ScheduledFault[],
   at: number,
-): { readonly interventions: readonly Intervention[]; readonly atNs: number } {
+): { readonly faultSchedule: readonly ScheduledFault[]; readonly atNs: number } {
   const left = list[at];
   if (left === undefined) throw new RangeError(t`there is no intervention ${at}`);
-  return { interventions: list.toSpliced(at, 1), atNs: left.atNs };
+  return { faultSchedule: list.toSpliced(at, 1), atNs: left.atNs };
 }

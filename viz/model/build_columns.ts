@@ -68,7 +68,7 @@ export function* buildColumns(info: RunInfo, columns: TraceColumns): Generator<v
     syncs: diskWork(trace, durationNs),
     flagged,
     notes: clientNotes(trace, info.lanes),
-    cuts: cutSpans(withRecovery(info.interventions, trace), info.lanes, durationNs),
+    cuts: cutSpans(withRecovery(info.faultSchedule, trace), info.lanes, durationNs),
     rare,
     byKind: byKindOf(trace),
   };

@@ -72,7 +72,7 @@ class Walk {
       const kind = kinds[event] as number;
       if (lane === worldLane) {
         this.lifeOfEvent[event] = this.begin(lane, event, -1);
-        if (kind === Kind.intervene) this.swapDisks(event);
+        if (kind === Kind.fault) this.swapDisks(event);
         continue;
       }
       const walker = this.walkers.get(lane) ?? this.newWalker(lane, event);

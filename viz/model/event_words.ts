@@ -130,7 +130,7 @@ function otherSentence(model: RunModel, event: number, lane: string): string {
       const id = trace.arg(event, at('invoke', 'operation'));
       return operationSentence(model, id);
     }
-    case Kind.intervene:
+    case Kind.fault:
     case Kind.violation:
     case Kind.sometimes:
     case Kind.note: {
@@ -145,7 +145,7 @@ function otherSentence(model: RunModel, event: number, lane: string): string {
         note: t`note`,
       };
       if (flag === undefined) return lane;
-      const asked = flag.kind === 'note' && trace.kinds[event] === Kind.intervene;
+      const asked = flag.kind === 'note' && trace.kinds[event] === Kind.fault;
       return `${asked ? t`asked` : head[flag.kind]}: ${flag.description === undefined ? translated(flag.words) : translatedMessage(flag.description)}`;
     }
     case Kind.peerCall:

@@ -2,7 +2,7 @@
  * What was done to the world, as far as it lasts: stretches of time in which links were cut, and clocks as faults have left them. What has a
  * flag gets its words in flags.ts. How all this looks: drawing/faults.ts.
  */
-import type { Intervention } from '../../sim/faults/intervention.ts';
+import type { ScheduledFault } from '../../sim/faults/schedule.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import { clientNote } from './notes.ts';
 import { eventsOf, type TraceView } from './trace.ts';
@@ -12,15 +12,15 @@ import type { NameOf } from '../../sim/faults/fault.ts';
 
 /** Events that have a flag: what was done, reached, said or broken. A client's note has its place on the client's own lane. */
 export function flagEvents(trace: TraceView): Int32Array {
-  return eventsOf(trace, 'intervene', 'violation', 'sometimes', 'note').filter(
+  return eventsOf(trace, 'fault', 'violation', 'sometimes', 'note').filter(
     (event) => trace.kinds[event] !== Kind.note || clientNote(trace.text(event, 0)) === null,
   );
 }
 
 /** Appends the recovery phase's `heal`, which is in the trace but not in the fault schedule. */
-export function withRecovery(schedule: readonly Intervention[], trace: TraceView): readonly Intervention[] {
+export function withRecovery(schedule: readonly ScheduledFault[], trace: TraceView): readonly ScheduledFault[] {
   const heal = JSON.stringify({ kind: 'heal' });
-  const event = eventsOf(trace, 'intervene').findLast((each) => trace.text(each, 0) === heal);
+  const event = eventsOf(trace, 'fault').findLast((each) => trace.text(each, 0) === heal);
   const atNs = trace.timesNs[event ?? -1] ?? 0;
   return atNs > (schedule.at(-1)?.atNs ?? 0) ? [...schedule, { atNs, kind: 'heal' }] : schedule;
 }
@@ -42,7 +42,7 @@ type LinkState = 'cut' | 'hold';
 
 /** Replays the interventions on the links between machines. */
 export function cutSpans(
-  interventions: readonly Intervention[],
+  faultSchedule: readonly ScheduledFault[],
   lanes: readonly Lane[],
   endOfRunNs: number,
 ): readonly CutSpan[] {
@@ -56,10 +56,10 @@ export function cutSpans(
   const close = (atNs: number): void => {
     if (open !== null && atNs > sinceNs) spans.push({ ...open, startNs: sinceNs, endNs: atNs });
   };
-  interventions.forEach((intervention, i) => {
+  faultSchedule.forEach((intervention, i) => {
     if (!changeLinks(links, intervention, members)) return;
     // Both directions of a partition come as two interventions of one moment.
-    const next = interventions[i + 1];
+    const next = faultSchedule[i + 1];
     if (next !== undefined && next.atNs === intervention.atNs && isLinkKind(next.kind)) return;
     const described = describe(links, members, nameOf);
     const signature = described === null ? '' : described.words;
@@ -73,13 +73,13 @@ export function cutSpans(
   return spans;
 }
 
-function isLinkKind(kind: Intervention['kind']): boolean {
+function isLinkKind(kind: ScheduledFault['kind']): boolean {
   return kind === 'cut' || kind === 'hold' || kind === 'mend' || kind === 'heal';
 }
 
 const linkStride = 1024;
 
-function changeLinks(links: Map<number, LinkState>, change: Intervention, members: number): boolean {
+function changeLinks(links: Map<number, LinkState>, change: ScheduledFault, members: number): boolean {
   if (change.kind === 'heal') {
     links.clear();
     return true;
@@ -196,7 +196,7 @@ function localElapsed(elapsedNs: number, driftPpm: number): number {
 }
 
 /** Right after the world's time `atNs`, every fault of that time included. */
-export function clockAt(interventions: readonly Intervention[], member: number, atNs: number): ClockState {
+export function clockAt(faultSchedule: readonly ScheduledFault[], member: number, atNs: number): ClockState {
   let localNs = 0;
   let sinceNs = 0;
   let driftPpm = 0;
@@ -206,7 +206,7 @@ export function clockAt(interventions: readonly Intervention[], member: number, 
     if (!frozen) localNs += localElapsed(worldNs - sinceNs, driftPpm);
     sinceNs = worldNs;
   };
-  for (const one of interventions) {
+  for (const one of faultSchedule) {
     if (one.atNs > atNs) continue;
     const isClocks = one.kind === 'clockDrift' || one.kind === 'clockFreeze' || one.kind === 'clockThaw';
     if (one.kind === 'clockStep' && one.member === member) steppedNs += one.byNs;

@@ -2,7 +2,7 @@
  * Flags of the world's lane, and their words. They are made on the page and not by the workers that read files, each of which would have to
  * load the words of all faults.
  */
-import { type InterventionAction } from '../../sim/faults/intervention.ts';
+import { type FaultAction } from '../../sim/faults/schedule.ts';
 import { Kind } from '../../sim/trace/kinds.ts';
 import type { Verdict } from '../../sim/trace/run_info.ts';
 import { flagEvents } from './faults.ts';
@@ -29,7 +29,7 @@ export interface Flag {
 /** What the world's lane shows, in time order: faults, goals reached, violations, notes. */
 export function flagsOf(trace: TraceView, run: FaultNames, events = flagEvents(trace)): readonly Flag[] {
   const flags: Flag[] = [];
-  let pending: { readonly event: number; readonly action: InterventionAction }[] = [];
+  let pending: { readonly event: number; readonly action: FaultAction }[] = [];
   const flush = (): void => {
     const [first] = pending;
     if (first !== undefined) flags.push(interventionFlag(trace, run, pending));
@@ -37,7 +37,7 @@ export function flagsOf(trace: TraceView, run: FaultNames, events = flagEvents(t
   };
   for (const i of events) {
     const kind = trace.kinds[i];
-    if (kind === Kind.intervene) {
+    if (kind === Kind.fault) {
       const action = actionOf(trace.text(i, 0));
       const [first] = pending;
       const joins =
@@ -58,7 +58,7 @@ export function flagsOf(trace: TraceView, run: FaultNames, events = flagEvents(t
 function interventionFlag(
   trace: TraceView,
   run: FaultNames,
-  group: readonly { readonly event: number; readonly action: InterventionAction }[],
+  group: readonly { readonly event: number; readonly action: FaultAction }[],
 ): Flag {
   const actions = group.map(({ action }) => action);
   const { long, short } = builtInFaults.flag(actions, run);
@@ -105,6 +105,6 @@ export function withViolations(flags: readonly Flag[], { violations, damage }: V
   });
 }
 
-function actionOf(text: string): InterventionAction {
+function actionOf(text: string): FaultAction {
   return builtInFaults.actionIn(text) ?? { kind: 'note', text };
 }

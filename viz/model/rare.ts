@@ -61,7 +61,7 @@ const rareKinds = [
   'violation',
   'crash',
   'failed',
-  'intervene',
+  'fault',
   'diskFault',
   'snapshotSaved',
   'snapshotInstalled',
@@ -80,7 +80,7 @@ function sortOf(trace: TraceView, messages: MessageTable, event: number): RareSo
     case Kind.crash:
     case Kind.failed:
       return 'crash';
-    case Kind.intervene:
+    case Kind.fault:
       return 'fault';
     case Kind.diskFault:
       return 'diskFault';

@@ -2,7 +2,7 @@
  * What the page and the worker that runs scenarios say to each other: runs from beginning to end, live runs, looks into a member's memory, a
  * swarm's results, the known bugs. Plain data, sent by postMessage.
  */
-import type { Intervention, InterventionAction } from '../../sim/faults/intervention.ts';
+import type { ScheduledFault, FaultAction } from '../../sim/faults/schedule.ts';
 import type { ClientLoad, Knobs, RunInfo } from '../../sim/trace/run_info.ts';
 import type { StructuredMessage } from '../../sim/base/message.ts';
 import type { Violation } from '../../sim/trace/violation.ts';
@@ -14,7 +14,7 @@ export interface RunSpec {
   readonly seed: string;
   readonly options: LiveOptions;
   /** Applied instead of what the scenario's nemesis does; absent: the nemesis. */
-  readonly interventions?: readonly Intervention[];
+  readonly faultSchedule?: readonly ScheduledFault[];
 }
 
 /** What the link may set; what is missing is the scenario's default. */
@@ -45,7 +45,7 @@ export interface NearestRequest {
   readonly type: 'nearest';
   /** When the first guarantee broke: what was done later is not its cause. */
   readonly brokenNs: number;
-  readonly spec: RunSpec & { readonly interventions: readonly Intervention[] };
+  readonly spec: RunSpec & { readonly faultSchedule: readonly ScheduledFault[] };
 }
 
 /** What happens after the moment of a fork, beside what is done by hand. */
@@ -57,7 +57,7 @@ export interface ForkPoint {
   readonly atNs: number;
   readonly rest: ForkRest;
   /** Of the run that is left. */
-  readonly recorded: readonly Intervention[];
+  readonly recorded: readonly ScheduledFault[];
 }
 
 /** Page to worker: open a run that goes on as far as it is told, and say what happened until `toNs`. */
@@ -82,7 +82,7 @@ interface StepRequest {
 /** Page to worker: do this now, that is: before anything that is not yet shown. */
 interface ActRequest {
   readonly type: 'act';
-  readonly actions: readonly InterventionAction[];
+  readonly actions: readonly FaultAction[];
 }
 
 /** Page to worker: the run up to now as a file, healed and judged as every run is at its end. The live run stays where it is. */

@@ -86,8 +86,8 @@ function verdict(session: Session): HTMLElement {
     return verdictPill('violated', '\u2717', t`violated: ${first}${more}`);
   }
   if (unknown) return verdictPill('unknown', '?', t`undecided`);
-  const notPromised = found.checks.filter((check) => check.status === 'not promised').length;
-  const words = notPromised > 0 ? t`passed; ${notPromised} not promised` : t`passed`;
+  const notGuaranteed = found.checks.filter((check) => check.status === 'not guaranteed').length;
+  const words = notGuaranteed > 0 ? t`passed; ${notGuaranteed} not promised` : t`passed`;
   return verdictPill('passed', '\u2713', words);
 }
 

@@ -471,7 +471,7 @@ function clocksSection(session: Session, event: number): HTMLElement | null {
   const { model } = session;
   const atNs = model.trace.timesNs[event] as number;
   const rows = model.machines.flatMap((lane, i) => {
-    const clock = clockAt(model.info.interventions, i + 1, atNs);
+    const clock = clockAt(model.info.faultSchedule, i + 1, atNs);
     return isTrue(clock) ? [] : [[lane.name, clockWords(clock)] as const];
   });
   return rows.length === 0 ? null : section(t`Clocks that are wrong`, facts(rows));

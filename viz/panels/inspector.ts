@@ -126,7 +126,7 @@ function runPanel(session: Session, go: (event: number) => void): HTMLElement[] 
     ),
   );
   const { trace } = session.model;
-  const done = (event: number): boolean => trace.kinds[event] === Kind.intervene;
+  const done = (event: number): boolean => trace.kinds[event] === Kind.fault;
   const story = flags.filter(({ kind, event }) => kind !== 'note' || done(event)).slice(0, 60);
   return [
     section(
@@ -174,7 +174,7 @@ function runPanel(session: Session, go: (event: number) => void): HTMLElement[] 
   ];
 }
 
-const statusMarks = { passed: '\u2713', violated: '\u2717', unknown: '?', 'not promised': '\u2013' } as const;
+const statusMarks = { passed: '\u2713', violated: '\u2717', unknown: '?', 'not guaranteed': '\u2013' } as const;
 
 function checkItem(check: CheckResult): HTMLElement {
   return h(

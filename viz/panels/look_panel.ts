@@ -222,7 +222,7 @@ function lookRequest(info: RunInfo, member: number, atNs: number): LookRequest {
       scenario: info.scenario,
       seed: info.seed,
       options: { members, clients, durationMs, bugs, knobs, ...(load === undefined ? {} : { load }) },
-      interventions: info.interventions,
+      faultSchedule: info.faultSchedule,
     },
     member,
     atNs,

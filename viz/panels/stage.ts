@@ -96,7 +96,7 @@ function plainNews({ trace, info, operations, lives }: RunModel, event: number, 
       return t`${name} is paused`;
     case Kind.resume:
       return t`${name} goes on`;
-    case Kind.intervene:
+    case Kind.fault:
       if (trace.text(event, 0).includes('"heal"')) return t`The network is whole again`;
       return trace.text(event, 0).includes('"cut"') ? t`The network breaks` : '';
     case Kind.role: {

@@ -1,6 +1,6 @@
 /** A live run, as the worker keeps it. */
 import { nsPerMs } from '../../core/limits.ts';
-import type { InterventionAction } from '../../sim/faults/intervention.ts';
+import type { FaultAction } from '../../sim/faults/schedule.ts';
 import { openRun, type Run, type RunRequest, runScenario } from '../../sim/run/run.ts';
 import { beginningOf, checkSameBeginning } from '../../sim/search/timeline.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
@@ -81,14 +81,14 @@ export class LiveSession {
   }
 
   /** The next nanosecond is the first that nobody has seen: what is done by hand comes before anything else then. */
-  act(actions: readonly InterventionAction[]): LiveState {
+  act(actions: readonly FaultAction[]): LiveState {
     if (this.over) return this.state(0);
     const atNs = this.nowNs + 1;
     const list = actions.map((action) => ({ ...action, atNs }));
-    const before = this.run.interventions.length;
+    const before = this.run.faultSchedule.length;
     this.run.scheduleInterventions(list);
     this.goTo(atNs);
-    return this.state(this.run.interventions.length - before);
+    return this.state(this.run.faultSchedule.length - before);
   }
 
   /**
@@ -100,8 +100,8 @@ export class LiveSession {
     const durationMs = Math.max(1, Math.ceil(this.nowNs / nsPerMs));
     // A run's end is a whole millisecond: this one goes on to it first.
     this.goTo(durationMs * nsPerMs);
-    const interventions = [...this.run.interventions];
-    const file = runScenario({ ...this.request, durationMs, interventions });
+    const faultSchedule = [...this.run.faultSchedule];
+    const file = runScenario({ ...this.request, durationMs, faultSchedule });
     const shared = Math.min(trace.length, file.trace.length);
     if (shared < trace.length || file.trace.digestBefore(shared) !== trace.digestBefore(shared))
       throw new MessageError(

@@ -5,14 +5,14 @@
 import { clientsMax, durationMsMax, machinesMax } from '../../core/limits.ts';
 import type { BugScript } from '../../scenarios/bugs/planted_bug.ts';
 import { missingBugs } from '../../scenarios/bugs/registry.ts';
-import { allStories, findScenario } from '../../scenarios/catalogue.ts';
+import { allScenarios, findScenario } from '../../scenarios/catalogue.ts';
 import { findingText, gallery, galleryTotals } from '../../sim/api/bug_gallery.ts';
 import { checkKnobs } from '../../sim/services/etcd/knobs.ts';
 import type { Knobs } from '../../sim/trace/run_info.ts';
 import { type RunRequest, runScenario } from '../../sim/run/run.ts';
 import type { CompleteScenario } from '../../sim/run/scenario.ts';
 import { isEtcdService } from '../../sim/services/etcd/service.ts';
-import { type Intervention, isWord } from '../../sim/faults/intervention.ts';
+import { type ScheduledFault, isAnnotation } from '../../sim/faults/schedule.ts';
 import type { RunFile } from '../../sim/trace/codec.ts';
 import type {
   CatalogueEntry,
@@ -33,13 +33,13 @@ export class SpecError extends MessageError {
 }
 
 /** What the page offers. `detcd view ./my-system.ts` has the worker load a person's own scenario first. */
-export const stories = [...loadOwnScenarios(), ...allStories];
+export const stories = [...loadOwnScenarios(), ...allScenarios];
 
 const durationMsMin = 1;
 
 /** The simulator's request for what a link or a branch says. Throws SpecError, or UsageError for a list that can't be applied. */
 export function requestOf(spec: RunSpec): RunRequest {
-  const { scenario: name, seed, options, interventions } = spec;
+  const { scenario: name, seed, options, faultSchedule } = spec;
   const scenario = stories.find((each) => each.name === name) ?? findScenario(name);
   if (scenario === undefined) {
     const known = stories.map((each) => each.name).join(', ');
@@ -70,9 +70,9 @@ export function requestOf(spec: RunSpec): RunRequest {
     ...(durationMs === undefined ? {} : { durationMs }),
     ...(load === undefined || load.length === 0 ? {} : { load: checkedLoad(load) }),
     ...(knobs === undefined ? {} : { knobs: checkedKnobs(knobs) }),
-    ...(interventions === undefined
+    ...(faultSchedule === undefined
       ? {}
-      : { interventions: faultsOf(scenario).parseSchedule(interventions, lanes) }),
+      : { faultSchedule: faultsOf(scenario).parseSchedule(faultSchedule, lanes) }),
   };
 }
 
@@ -136,17 +136,17 @@ export function nearestPassing(
   tried: (runs: number, of: number) => void,
   late: () => boolean,
 ): Nearest | null {
-  const { interventions, options } = spec;
-  const places = [...interventions.keys()].reverse().filter((at) => {
-    const each = interventions[at] as Intervention;
-    return !isWord(each) && each.atNs <= brokenNs;
+  const { faultSchedule, options } = spec;
+  const places = [...faultSchedule.keys()].reverse().filter((at) => {
+    const each = faultSchedule[at] as ScheduledFault;
+    return !isAnnotation(each) && each.atNs <= brokenNs;
   });
   const planted = (options.bugs ?? []).length > 0;
   const count = places.length + (planted ? 1 : 0);
   for (const [runs, without] of places.entries()) {
     if (late()) break;
     tried(runs, count);
-    const file = runScenario(requestOf({ ...spec, interventions: interventions.toSpliced(without, 1) }));
+    const file = runScenario(requestOf({ ...spec, faultSchedule: faultSchedule.toSpliced(without, 1) }));
     if (file.info.verdict.passed) return { file, without };
   }
   if (!planted) return null;

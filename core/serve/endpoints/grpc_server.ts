@@ -7,7 +7,7 @@
  * A call ends once: by its handler, by its deadline, by what can't be read, or because the client is gone. After that its handler hears nothing
  * more, and what it sends goes nowhere. Refusals have the words of Go's server, which etcd's clients know.
  *
- * Why not the server of grpc-js, whose client `ctl` uses: this one answers a fifth more puts (docs/PERFORMANCE.md).
+ * Why not the server of grpc-js, whose client `ctl` uses: this one answers a fifth more puts (docs/concepts/performance.md).
  */
 import http2, { type IncomingHttpHeaders, type ServerHttp2Session, type ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';

@@ -377,7 +377,7 @@ export class MemberHost {
     if (this.ended) return;
     if (error instanceof ApplyError) {
       noteUnapplied(this.parts.directory, error.index);
-      const way = `to start past it: --skip-entry=${error.index} (docs/SERVE.md)`;
+      const way = `to start past it: --skip-entry=${error.index} (docs/how-to/serve.md)`;
       this.observer.onFailed(`${error.message}; ${way}`);
     } else this.observer.onFailed(`the member can't go on after an error of its own: ${placedReason(error)}`);
     this.end();

@@ -7,9 +7,9 @@ export { type FieldPath, UsageError } from '../../base/usage_error.ts';
 export { anyOf, impossible, type Model } from '../../checkers/linearizability/model.ts';
 export { defaultNemesis, type FaultFamily, type NemesisOptions } from '../../faults/default_nemesis.ts';
 export { type CustomFault, defineFault, type FaultDefinition } from '../../faults/define.ts';
-export type { AnyFault, DiskPolicy } from '../../faults/fault.ts';
+export type { AnyFaultType, DiskPolicy } from '../../faults/fault.ts';
 export { field, type Fields, type MachineList, type MachineRef, type ValuesOf } from '../../faults/fields.ts';
-export type { Intervention } from '../../faults/intervention.ts';
+export type { ScheduledFault } from '../../faults/schedule.ts';
 export { type GroupView, type Nemesis, usualDisk } from '../../faults/nemesis.ts';
 export {
   type Answer,

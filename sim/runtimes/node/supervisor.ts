@@ -3,7 +3,7 @@
  * also a violation, because the run would otherwise pass without doing anything.
  */
 import { nsPerSecond } from '../../../core/limits.ts';
-import { isWord } from '../../faults/intervention.ts';
+import { isAnnotation } from '../../faults/schedule.ts';
 import { locate, userFrames } from '../../run/location.ts';
 import {
   fullySimulated,
@@ -105,7 +105,7 @@ export class NodeRuntime implements Runtime {
 
   private hadFaults(bootNs: number): boolean {
     const { injector, world } = this.context;
-    return bootNs <= world.healedNs + aftermathNs && injector.record.some((entry) => !isWord(entry));
+    return bootNs <= world.healedNs + aftermathNs && injector.record.some((entry) => !isAnnotation(entry));
   }
 
   private reportKill(host: ProcessHost, handles: Parameters<Supervisor['outlivedGrace']>[0]): void {

@@ -31,7 +31,7 @@ export class Cluster implements Endpoint {
   readonly world: World;
   readonly processes: readonly MemberProcess[];
   readonly clients: readonly ClientActor[];
-  readonly interventions: Interventions;
+  readonly faultSchedule: Interventions;
   readonly history: CallHistory;
   readonly violations: SeenViolation[] = [];
   /** What broke, but was not promised on disks as damaged as these were. */
@@ -62,14 +62,14 @@ export class Cluster implements Endpoint {
       { length: options.clients },
       (_, i) => new ClientActor(this.world, this.transport, i + 1, ids, this.history),
     );
-    this.interventions = new Interventions(this.world, this.transport, this.processes, this.clients);
+    this.faultSchedule = new Interventions(this.world, this.transport, this.processes, this.clients);
     const { invariants, v2, v2Watches } = this.world;
     v2.sender = (member, call, request) => this.processes[member - 1]?.v2Request(call, request) ?? false;
     v2Watches.opener = (member, request) => this.processes[member - 1]?.v2Watch(request) ?? null;
-    invariants.expects = (violation) => this.interventions.copies.expects(violation);
+    invariants.expects = (violation) => this.faultSchedule.copies.expects(violation);
     this.world.onUnasked = (member, request) =>
       this.history.addUnasked(`n${member}`, request, this.world.scheduler.nowNs);
-    invariants.logs.forgives = (member) => this.interventions.copies.forgives(member);
+    invariants.logs.forgives = (member) => this.faultSchedule.copies.forgives(member);
     for (const endpoint of [...ids, ...this.clients.map((client) => client.endpoint)])
       shared.routes[endpoint] = this;
     shared.observe(() => this.look());
@@ -140,7 +140,7 @@ export class Cluster implements Endpoint {
 
   private dispatchRare(kind: number, target: number, a: number, b: number, payload: unknown): void {
     if (kind === Ev.boot) {
-      if (!this.interventions.copies.postponesStart(target, b)) this.process(target).boot(b);
+      if (!this.faultSchedule.copies.postponesStart(target, b)) this.process(target).boot(b);
     } else if (kind === Ev.snapshot) this.deliverSnapshot(target, a, b, payload as SnapshotEnvelope);
     else if (kind === Ev.peerCall) this.deliverPeerCall(target, a, payload as PeerCallEnvelope);
     else if (kind === Ev.peerAnswer) this.deliverPeerAnswer(target, a, b, payload as PeerAnswerEnvelope);

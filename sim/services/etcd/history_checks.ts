@@ -66,7 +66,7 @@ function promised(
     if (check.status !== 'passed' || !broken) return check;
     return {
       ...check,
-      status: 'not promised',
+      status: 'not guaranteed',
       detail: msg('check/held-while-guaranteed', 'held as long as it was promised: {detail}', {
         detail: check.detail ?? '',
       }),

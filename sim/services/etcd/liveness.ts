@@ -716,7 +716,7 @@ class Calm {
       leader?.member?.transferee === 0 &&
       trouble.well.every(keepsUp) &&
       world.network.hasParameters(defaultLinks) &&
-      ![Kind.intervene, Kind.drop, Kind.role].some((kind) => kinds.includes(kind)) &&
+      ![Kind.fault, Kind.drop, Kind.role].some((kind) => kinds.includes(kind)) &&
       trouble.isNetworkWell &&
       processes.every((one) => processes.every((other) => trouble.reach(one.number, other.number)));
     if (!isCalm) this.sinceNs = scheduler.nowNs;

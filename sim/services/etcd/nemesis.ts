@@ -44,8 +44,8 @@ const bugList = z.array(z.string().refine(isBugId, 'the id of an injected bug'))
 /** Connects a cluster to the fault injector. */
 export function faultHooksOf(cluster: Cluster): FaultHooks<EtcdVerbs> {
   return {
-    faultContext: cluster.interventions,
-    diskPolicy: cluster.interventions.copies,
+    faultContext: cluster.faultSchedule,
+    diskPolicy: cluster.faultSchedule.copies,
     groupView: cluster,
     hasTypedMessages: true,
     verbs: (nemesis) => createVerbs(cluster, nemesis),
@@ -54,7 +54,7 @@ export function faultHooksOf(cluster: Cluster): FaultHooks<EtcdVerbs> {
 
 function createVerbs(cluster: Cluster, nemesis: Nemesis): EtcdVerbs {
   const { random } = nemesis;
-  const processOf = (member: MachineRef) => cluster.interventions.machine(nemesis.machine(member));
+  const processOf = (member: MachineRef) => cluster.faultSchedule.machine(nemesis.machine(member));
   const verbs: EtcdVerbs = {
     ...faultVerbs,
     // The fault's record cannot list the sites, because the viewer loads it without the server.
@@ -68,9 +68,9 @@ function createVerbs(cluster: Cluster, nemesis: Nemesis): EtcdVerbs {
       checkArguments('version', { bugs }, { bugs: bugList });
       const before = verbs.bugsOf(member);
       for (const bug of before)
-        if (!bugs.includes(bug)) nemesis.intervene({ kind: 'switchBug', member, bug, on: false });
+        if (!bugs.includes(bug)) nemesis.inject({ kind: 'switchBug', member, bug, on: false });
       for (const bug of bugs)
-        if (!before.includes(bug)) nemesis.intervene({ kind: 'switchBug', member, bug, on: true });
+        if (!before.includes(bug)) nemesis.inject({ kind: 'switchBug', member, bug, on: true });
     },
     armFailpoints(members = cluster.members) {
       let armed = 0;
@@ -79,14 +79,14 @@ function createVerbs(cluster: Cluster, nemesis: Nemesis): EtcdVerbs {
           if (!random.chance(1, 4)) continue;
           let skip = 0;
           while (!random.chance(1, 4)) skip++;
-          nemesis.intervene({ kind: 'failpoint', member, site, skip });
+          nemesis.inject({ kind: 'failpoint', member, site, skip });
           armed++;
         }
       }
       return armed;
     },
     disarmFailpoints(members = cluster.members) {
-      for (const member of nemesis.machines(members)) nemesis.intervene({ kind: 'disarm', member });
+      for (const member of nemesis.machines(members)) nemesis.inject({ kind: 'disarm', member });
     },
     *admin(request, member, via = random.pick(cluster.members)) {
       const { admin } = cluster.world;
@@ -95,7 +95,7 @@ function createVerbs(cluster: Cluster, nemesis: Nemesis): EtcdVerbs {
       yield* until(() => admin.answer(call) !== null, adminTimeoutMs);
       return admin.answer(call) ?? 'no answer';
     },
-    ask: (request, member, via) => nemesis.intervene({ kind: 'admin', via, request, member }),
+    ask: (request, member, via) => nemesis.inject({ kind: 'admin', via, request, member }),
     *addMember(member, how = 'addMember') {
       checkArguments('addMember', { how }, { how: z.enum(['addMember', 'addLearner']) });
       const answer = yield* verbs.admin(how, member);

@@ -1,4 +1,4 @@
-/** The client recipes of docs/RECIPES.md, wrapped so that a call without `yield*` is reported with its line. */
+/** The client recipes of docs/reference/recipes.md, wrapped so that a call without `yield*` is reported with its line. */
 import * as barrier from '../../../core/client/recipes/barrier.ts';
 import * as election from '../../../core/client/recipes/election.ts';
 import * as follow from '../../../core/client/recipes/follow.ts';

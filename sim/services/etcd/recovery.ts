@@ -5,7 +5,7 @@
 import { nsPerMs } from '../../../core/limits.ts';
 import type { Member } from '../../../core/server/member.ts';
 import { firstKeyOf, inRange, startRevisionOf } from './checkers/history/etcd_history.ts';
-import type { Intervention } from '../../faults/intervention.ts';
+import type { ScheduledFault } from '../../faults/schedule.ts';
 import { finalKey } from '../../run/partial_workload.ts';
 import type { Script } from '../../world/script.ts';
 import type { RecordedWatch } from './call_history.ts';
@@ -83,7 +83,7 @@ export class Recovery {
 function finalReads(cluster: Cluster, quorumStall: Progress | null): Finale {
   untilAnswered(cluster);
   const { stalled, waiting } = quorumStall ?? probe(cluster);
-  const { copies } = cluster.interventions;
+  const { copies } = cluster.faultSchedule;
   const lost = (): readonly number[] => copies.lostMembers();
   if (cluster.violations.length > 0) {
     return {
@@ -158,7 +158,7 @@ function askForRead(cluster: Cluster, quorum: readonly number[], when: Structure
   const calls: number[] = [];
   const answered = (): boolean => calls.some((call) => admin.answer(call) === 'ok');
   for (let passedMs = 0; passedMs < livenessTimeoutMs; passedMs += readEveryMs) {
-    calls.push(...quorum.map((member) => cluster.interventions.askForRead(member, finalKey)));
+    calls.push(...quorum.map((member) => cluster.faultSchedule.askForRead(member, finalKey)));
     cluster.run(scheduler.nowNs + readEveryMs * nsPerMs, answered);
     if (answered()) return null;
   }
@@ -175,9 +175,9 @@ function heal(
   cluster: Cluster,
   only: readonly number[] = cluster.processes.map(({ number }) => number),
 ): void {
-  const { injector, interventions } = cluster;
+  const { injector, faultSchedule } = cluster;
   injector.restore();
-  for (const members of interventions.copies.swappedPairs()) {
+  for (const members of faultSchedule.copies.swappedPairs()) {
     if (!members.every((member) => only.includes(member))) continue;
     for (const member of members) if (cluster.disk(member).hasUnsynced()) powerOff(cluster, member);
     injector.applyUnrecorded({ kind: 'diskSwap', members });
@@ -190,7 +190,7 @@ function heal(
     if (cluster.isPaused(member)) injector.applyUnrecorded({ kind: 'resume', member });
     if (cluster.processes[member - 1]?.member?.isStopping === true) stopping.push(member);
     // Under its old id a member must not come back without what it had acknowledged (etcd: already been bootstrapped).
-    if (cluster.isUp(member) || interventions.copies.isWiped(member)) continue;
+    if (cluster.isUp(member) || faultSchedule.copies.isWiped(member)) continue;
     // Who was removed, or was never added, is nobody.
     if (!cluster.members.includes(member)) continue;
     // The page cache of a machine whose process stopped by itself may show what the disk has not got.
@@ -277,13 +277,13 @@ function* finalScript(client: WorkloadClient, keys: readonly string[]): Script {
  * Neither is it asked after the members were changed: a change that is in somebody's log, and not known yet, may need more of them.
  */
 export function drawQuorum(cluster: Cluster): readonly number[] | null {
-  const { world, injector, interventions } = cluster;
+  const { world, injector, faultSchedule } = cluster;
   const { voters } = world.roster;
   const size = Math.floor(voters.length / 2) + 1;
   if (size === voters.length || isWell(cluster) || injector.record.some(changesMembers)) return null;
-  const { atlas } = interventions.copies;
+  const { atlas } = faultSchedule.copies;
   const whole = voters.filter(
-    (voter) => atlas.harmAt(voter) === null && !interventions.copies.isWiped(voter),
+    (voter) => atlas.harmAt(voter) === null && !faultSchedule.copies.isWiped(voter),
   );
   if (atlas.exceeded || whole.length < size) return null;
   const drawn = world.random.fork('healed quorum').shuffle(whole).slice(0, size);
@@ -299,7 +299,7 @@ function isWell({ world, processes, members }: Cluster): boolean {
   );
 }
 
-function changesMembers(intervention: Intervention): boolean {
+function changesMembers(intervention: ScheduledFault): boolean {
   if (intervention.kind === 'hostile') return intervention.asAdmin === true;
   return intervention.kind === 'admin' && intervention.request !== 'moveLeader';
 }
@@ -344,7 +344,7 @@ export function laggingWatchers(cluster: Cluster): StructuredMessage | null {
 
 /** Waits for the time of convergence, and again as long as watchers come nearer: some runs let them catch up by one revision a second. */
 function whileWatchersCatchUp(cluster: Cluster, wait: (untilNs: number) => void): void {
-  if (cluster.interventions.copies.safetyLostNs >= 0)
+  if (cluster.faultSchedule.copies.safetyLostNs >= 0)
     return wait(cluster.world.scheduler.nowNs + unpromisedTimeoutMs * nsPerMs);
   for (let before = Infinity; ;) {
     wait(cluster.world.scheduler.nowNs + convergenceTimeoutMs * nsPerMs);

@@ -9,7 +9,7 @@ import { invariantGuarantees, type InvariantName, reasonInvariants } from './inv
 
 /** `end` is null before the final reads. */
 export function reportProperties(cluster: Cluster, end: Finale | null): CheckReport {
-  const { atlas, safetyLostNs } = cluster.interventions.copies;
+  const { atlas, safetyLostNs } = cluster.faultSchedule.copies;
   // With more disk damage than Raft tolerates, neither progress nor convergence is guaranteed.
   const exceeded = safetyLostNs >= 0 || atlas.availabilityLost;
   const atEnd = end === null ? [] : endViolations(end, cluster.world.scheduler.nowNs);
@@ -38,7 +38,7 @@ function timesText(count: number): StructuredMessage {
 function invariantChecks(cluster: Cluster): CheckResult[] {
   const { broken, brokenAsExpected, looked } = cluster.world.invariants;
   return (Object.keys(invariantGuarantees) as InvariantName[]).map((key) => {
-    const status = broken[key] > 0 ? 'violated' : brokenAsExpected[key] > 0 ? 'not promised' : 'passed';
+    const status = broken[key] > 0 ? 'violated' : brokenAsExpected[key] > 0 ? 'not guaranteed' : 'passed';
     const count = broken[key] > 0 ? broken[key] : brokenAsExpected[key];
     return {
       ...invariantGuarantees[key],
@@ -100,6 +100,6 @@ function statusOf(
     return { status: 'unknown', detail: msg('check/skipped', 'not judged: an invariant had broken before') };
   if (fault === null) return { status: 'passed', ...(detail && { detail }) };
   return exceeded
-    ? { status: 'not promised', detail: fault }
+    ? { status: 'not guaranteed', detail: fault }
     : { status: 'violated', ...(detail && { detail }) };
 }

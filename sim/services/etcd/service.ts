@@ -188,7 +188,7 @@ const clusters = new WeakMap<World, Cluster>();
 function instanceOf(cluster: Cluster, triggeredFaults: boolean): EtcdInstance {
   const {
     world,
-    interventions: { copies },
+    faultSchedule: { copies },
   } = cluster;
   const { knobs = {}, imported } = world.options;
   const records = imported?.map(recordOf);

@@ -1,5 +1,5 @@
 /**
- * Watches of the v2 API by their definition, with etcd's habits (docs/CHECKERS.md). All operations have answers, so that the changes are known: what
+ * Watches of the v2 API by their definition, with etcd's habits (docs/reference/checkers.md). All operations have answers, so that the changes are known: what
  * a watcher heard has to be the beginning of some list of them that has all that it is owed, and nothing that is none of its business.
  */
 import { isDeepStrictEqual } from 'node:util';

@@ -104,8 +104,8 @@ describe('checks of a scenario’s own', () => {
     const broken = { ...recipeLock, workload: lockWorkload({ ...lockParts, write }) };
     for (const scenario of [broken, recipeConfig]) {
       const { info } = runScenario({ scenario, seed: '1', durationMs });
-      const { interventions } = info;
-      const again = runScenario({ scenario, seed: '1', durationMs, interventions }).info;
+      const { faultSchedule } = info;
+      const again = runScenario({ scenario, seed: '1', durationMs, faultSchedule }).info;
       expect(again.digest).toBe(info.digest);
       expect(again.verdict).toEqual(info.verdict);
       expect(again.sometimes).toEqual(info.sometimes);

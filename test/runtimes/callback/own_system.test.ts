@@ -42,7 +42,7 @@ function tiny(program: (machine: Machine) => Program, more: SystemScenario = {})
 const answers = { onRequest: (_: unknown, answer: (response: unknown) => void) => answer('here') };
 const messages = ({ info }: RunFile): string[] => info.verdict.violations.map(({ message }) => message);
 
-describe('the example of docs/SYSTEMS.md', () => {
+describe('the example of docs/tutorials/write-a-protocol.md', () => {
   it('fails under its scripted faults, and its trace replays', () => {
     const { folder, file } = exampleStore();
     const ran = detcdIn(folder, 'run', file, '--out', join(folder, 'out'));
@@ -213,10 +213,10 @@ describe('what a system says of all its machines', () => {
 it('a loss that nobody promised away passes, and is told', () => {
   const check = { id: 'store/writes', guarantee: 'They stay.', violations: [] };
   const { verdict } = run(
-    tiny(() => answers, { check: () => [{ ...check, notPromised: verbatim('1 of 2 is gone') }] }),
+    tiny(() => answers, { check: () => [{ ...check, notGuaranteed: verbatim('1 of 2 is gone') }] }),
   ).info;
   expect(verdict.passed).toBe(true);
-  expect(verdict.checks[0]).toMatchObject({ status: 'not promised', detail: verbatim('1 of 2 is gone') });
+  expect(verdict.checks[0]).toMatchObject({ status: 'not guaranteed', detail: verbatim('1 of 2 is gone') });
 });
 
 it('the same seed is the same run, another one another', () => {

@@ -12,7 +12,7 @@ import { detcdIn } from '../../cli/run_here.ts';
 import { root } from '../../tidy/sources.ts';
 import { project, simulated } from './project.ts';
 
-const blocks = readFileSync(join(root, 'docs/PROGRAMS.md'), 'utf8').matchAll(
+const blocks = readFileSync(join(root, 'docs/tutorials/test-your-service.md'), 'utf8').matchAll(
   /```ts\n\/\/ (\S+)\n([^]*?)```/g,
 );
 const documented = Object.fromEntries([...blocks].map(([, name, text]) => [name, text]));

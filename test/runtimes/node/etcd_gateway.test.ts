@@ -120,8 +120,8 @@ it.each(['1', '2'])('a real client library under random faults passes and replay
       }),
       { seed, ...request },
     ).info;
-  const { verdict, interventions, digest } = run({});
+  const { verdict, faultSchedule, digest } = run({});
   expect([verdict.passed, verdict.violations]).toEqual([true, []]);
   expect(verdict.checks.some(({ id }) => id.startsWith('watch'))).toBe(true);
-  expect(run({ interventions }).digest).toBe(digest);
+  expect(run({ faultSchedule }).digest).toBe(digest);
 });

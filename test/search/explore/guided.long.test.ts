@@ -10,7 +10,7 @@ import { etcdLanes } from '../../viz/lanes.ts';
 import { violationKey } from '../../../sim/trace/violation.ts';
 
 const request: RunRequest = { scenario: crashStorm, seed: '1', members: 3, clients: 1, durationMs: 2500 };
-const short = { ...request, interventions: [], durationMs: 1500 };
+const short = { ...request, faultSchedule: [], durationMs: 1500 };
 const calm = runScenario(short);
 const stormy = runScenario({ ...request, durationMs: 5000 });
 
@@ -28,7 +28,7 @@ describe('what a run covers', () => {
 describe('a changed list', () => {
   it('still fits its run, is in order, and is the same for the same stream', () => {
     const world = { members: [1, 2, 3], endNs: 5_000_000_000 };
-    const list = stormy.info.interventions;
+    const list = stormy.info.faultSchedule;
     fc.assert(
       fc.property(fc.nat(), (seed) => {
         const change = () => mutated(list, list.slice(3), world, new RandomStream(`mutate/${seed}`));
@@ -60,7 +60,7 @@ describe('a guided search', () => {
     const again = runScenario({
       ...request,
       seed: first?.seed ?? '',
-      interventions: first?.interventions ?? [],
+      faultSchedule: first?.faultSchedule ?? [],
     });
     expect(coverageOf(again).size).toBe(first?.newStates);
   });

@@ -8,7 +8,7 @@ const base: RunRequest = { scenario: red, seed: '1' };
 
 /** Runs all of a window, as threads do, the last first: who is ready first must not count. */
 function backwards(width: number, windows: number[] = []): RunsAtOnce {
-  const recorded = { ...base, interventions: runScenario(base).info.interventions };
+  const recorded = { ...base, faultSchedule: runScenario(base).info.faultSchedule };
   return {
     width,
     first(candidates, target) {

@@ -38,7 +38,7 @@ describe('detcd shrink', () => {
     expect(shrunk.out).toMatch(/(Nothing more|time was up)/);
     expect(shrunk.out).toContain(`again   npx detcd replay ${join(out, 'trace.detcd')}`);
     const { info } = read(join(out, 'trace.detcd'));
-    expect(info.interventions.length).toBeLessThan(read(red).info.interventions.length);
+    expect(info.faultSchedule.length).toBeLessThan(read(red).info.faultSchedule.length);
     const again = detcdHere('replay', join(out, 'trace.detcd'));
     expect(again.code).toBe(1);
     expect(again.out).toContain('SAME');
@@ -54,7 +54,7 @@ describe('detcd shrink', () => {
       violation: { id: string };
       files: null;
     };
-    expect(told.before).toEqual({ members: 5, clients: 5, durationMs: 14_000, interventions: 37 });
+    expect(told.before).toEqual({ members: 5, clients: 5, durationMs: 14_000, faultSchedule: 37 });
     expect(told.violation.id).toBe('history/linearizability');
     expect(told.files).toBe(null);
   });
@@ -105,13 +105,13 @@ describe('detcd fork', () => {
     expect(out).toMatch(/fork {8}fork-1\.5s, at 1\.500 s of the run with digest [0-9a-f]{16}/);
     expect(out).toContain('1.500000 s world: crash n2, unsynced writes are lost');
     const { info } = read(join(folder, 'fork', 'trace.detcd'));
-    expect(info.interventions).toContainEqual({
+    expect(info.faultSchedule).toContainEqual({
       atNs: 1_500_000_000,
       kind: 'crash',
       member: 2,
       mode: 'drop',
     });
-    expect(info.interventions).toContainEqual({ atNs: 2_000_500_000, kind: 'note', text: 'later' });
+    expect(info.faultSchedule).toContainEqual({ atNs: 2_000_500_000, kind: 'note', text: 'later' });
     expect(detcdHere('replay', join(folder, 'fork', 'trace.detcd')).out).toContain('SAME');
   });
 
@@ -127,9 +127,9 @@ describe('detcd fork', () => {
 describe('a list that was written by hand', () => {
   it('is refused in a sentence if it names a member that is not there', () => {
     const { info, trace } = read(join(folder, 'failing.detcd'));
-    const interventions = [{ atNs: 5, kind: 'pause', member: 9 } as const, ...info.interventions];
+    const faultSchedule = [{ atNs: 5, kind: 'pause', member: 9 } as const, ...info.faultSchedule];
     const path = join(folder, 'written.detcd');
-    writeFileSync(path, encodeRunFile({ info: { ...info, interventions }, trace }));
+    writeFileSync(path, encodeRunFile({ info: { ...info, faultSchedule }, trace }));
     for (const command of ['replay', 'shrink']) {
       const { code, err, out } = detcdHere(command, path);
       expect(err).toContain('(pause): `member` names 9, which is not');

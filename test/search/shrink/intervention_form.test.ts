@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { leaderIsolated } from '../../../scenarios/etcd/leader_isolated.ts';
 import { openRun, runScenario } from '../../../sim/run/run.ts';
-import type { Intervention } from '../../../sim/faults/intervention.ts';
+import type { ScheduledFault } from '../../../sim/faults/schedule.ts';
 import { builtInFaults } from '../../../sim/services/etcd/faults/index.ts';
 import { etcdLanes } from '../../viz/lanes.ts';
 import { UsageError } from '../../../sim/base/input.ts';
@@ -127,9 +127,9 @@ describe('a list of interventions', () => {
   });
 
   it('stops a run before it begins if it names a member that is not there', () => {
-    const interventions: Intervention[] = [{ atNs: 1_000_000, kind: 'pause', member: 6 }];
+    const faultSchedule: ScheduledFault[] = [{ atNs: 1_000_000, kind: 'pause', member: 6 }];
     for (const start of [runScenario, openRun]) {
-      expect(() => start({ scenario: leaderIsolated, seed: '1', interventions })).toThrow(
+      expect(() => start({ scenario: leaderIsolated, seed: '1', faultSchedule })).toThrow(
         'fault 1 (pause): c1 is a client without a process, disk or clock',
       );
     }
@@ -137,9 +137,9 @@ describe('a list of interventions', () => {
 
   it('has no effect after the end of the load', () => {
     const request = { scenario: leaderIsolated, seed: '1', durationMs: 2000 };
-    const interventions: Intervention[] = [{ atNs: 2_000_000_001, kind: 'crash', member: 1, mode: 'drop' }];
-    const { info } = runScenario({ ...request, interventions });
-    expect(info.digest).toBe(runScenario({ ...request, interventions: [] }).info.digest);
-    expect(info.interventions).toEqual([]);
+    const faultSchedule: ScheduledFault[] = [{ atNs: 2_000_000_001, kind: 'crash', member: 1, mode: 'drop' }];
+    const { info } = runScenario({ ...request, faultSchedule });
+    expect(info.digest).toBe(runScenario({ ...request, faultSchedule: [] }).info.digest);
+    expect(info.faultSchedule).toEqual([]);
   });
 });

@@ -8,7 +8,7 @@ import { leftInWords, loadCalls } from '../../../sim/search/shrunk_words.ts';
 const readers = findScenario('slow-readers') as EtcdScenario;
 
 function left(durationMs: number): { readonly lines: readonly string[]; readonly calls: number } {
-  const request = { scenario: readers, seed: '1', members: 1, clients: 5, durationMs, interventions: [] };
+  const request = { scenario: readers, seed: '1', members: 1, clients: 5, durationMs, faultSchedule: [] };
   const file = runScenario(request);
   return { lines: leftInWords(file, caseOf(file.info)), calls: loadCalls(file).length };
 }

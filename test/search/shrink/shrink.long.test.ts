@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { runScenario, type RunRequest } from '../../../sim/run/run.ts';
-import { type Intervention, type InterventionAction } from '../../../sim/faults/intervention.ts';
+import { type ScheduledFault, type FaultAction } from '../../../sim/faults/schedule.ts';
 import { shrink, ShrinkError, type Shrunk } from '../../../sim/search/shrink.ts';
 import { leftInWords, loadCalls } from '../../../sim/search/shrunk_words.ts';
 import { decodeRunFile, encodeRunFile } from '../../../sim/trace/codec.ts';
@@ -15,12 +15,12 @@ const always = { goOn: () => true };
 function replayed({ file }: Shrunk) {
   const { info } = decodeRunFile(encodeRunFile(file));
   const { members, clients, durationMs, load } = info.options;
-  const { interventions } = info;
-  return runScenario({ ...failing, members, clients, durationMs, interventions, load: load ?? [] });
+  const { faultSchedule } = info;
+  return runScenario({ ...failing, members, clients, durationMs, faultSchedule, load: load ?? [] });
 }
 
 /** One of every kind: none of them has to do with the planted bug. */
-const everyKind: readonly InterventionAction[] = [
+const everyKind: readonly FaultAction[] = [
   { kind: 'note', text: 'all sorts of things' },
   { kind: 'goal', goal: 'a goal' },
   { kind: 'pause', member: 2 },
@@ -76,8 +76,8 @@ describe('a failing run', { timeout: 120_000 }, () => {
     const check = 'raft/durable-state';
     const shrunk = shrink(failing, { ...always, check });
     expect(shrunk.exhausted).toBe(true);
-    expect(shrunk.before.interventions.length).toBeGreaterThan(3);
-    expect(shrunk.after.interventions.length).toBeLessThanOrEqual(4);
+    expect(shrunk.before.faultSchedule.length).toBeGreaterThan(3);
+    expect(shrunk.after.faultSchedule.length).toBeLessThanOrEqual(4);
     expect(shrunk.after.durationMs).toBeLessThanOrEqual(4000);
     expect(loadCalls(shrunk.file).length).toBeLessThanOrEqual(6);
     const wanted = runScenario(failing).info.verdict.violations.find((each) => each.id === check);
@@ -101,15 +101,15 @@ describe('a failing run', { timeout: 120_000 }, () => {
   });
 
   it('loses every kind of fault that has nothing to do with it, and all other clients and operations', () => {
-    const noise = everyKind.map((action, i): Intervention => ({
+    const noise = everyKind.map((action, i): ScheduledFault => ({
       atNs: 600_000_000 + i * 1_000_000,
       ...action,
     }));
-    const request = { scenario: red, seed: '1', interventions: noise };
-    const done = new Set(runScenario(request).info.interventions.map(({ kind }) => kind));
+    const request = { scenario: red, seed: '1', faultSchedule: noise };
+    const done = new Set(runScenario(request).info.faultSchedule.map(({ kind }) => kind));
     expect([...done].sort()).toEqual([...new Set(noise.map(({ kind }) => kind))].sort());
     const { after, file } = shrink(request, always);
-    expect(after.interventions).toEqual([]);
+    expect(after.faultSchedule).toEqual([]);
     expect(after).toMatchObject({ members: 1, clients: 1 });
     expect(loadCalls(file).map(({ words }) => words)).toEqual([expect.stringMatching(/^put a = \d+$/)]);
   });
@@ -137,7 +137,7 @@ describe('a failing run', { timeout: 120_000 }, () => {
 
 describe('plainer parameters', () => {
   it('come to an end for every kind: no action becomes itself again', () => {
-    const actions: readonly InterventionAction[] = [
+    const actions: readonly FaultAction[] = [
       ...everyKind,
       { kind: 'crash', member: 1, mode: 'random' },
       { kind: 'disk', member: 1, syncMinNs: 1, syncMeanNs: 1, lyingSync: true },
@@ -166,7 +166,7 @@ describe('a world of fewer endpoints', () => {
       [3, 2],
       [4, 3],
     ]);
-    const list: Intervention[] = [
+    const list: ScheduledFault[] = [
       { atNs: 1, kind: 'crash', member: 2, mode: 'drop' },
       { atNs: 2, kind: 'crash', member: 3, mode: 'drop' },
       { atNs: 3, kind: 'cut', from: [1, 2], to: [3, 4] },

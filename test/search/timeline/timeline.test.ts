@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { nsPerMs } from '../../../core/limits.ts';
 import { crashStorm } from '../../../scenarios/etcd/crash_storm.ts';
 import { openRun, type RunRequest, runScenario } from '../../../sim/run/run.ts';
-import type { Intervention } from '../../../sim/faults/intervention.ts';
+import type { ScheduledFault } from '../../../sim/faults/schedule.ts';
 import { forkedList, ForkError, forkRun, type Rest, Timeline } from '../../../sim/search/timeline.ts';
 import { encodeRunFile } from '../../../sim/trace/codec.ts';
 import { eventsOfKind, firstDifference } from '../../../sim/trace/trace.ts';
@@ -12,8 +12,8 @@ import { clusterOf } from '../../../sim/services/etcd/service.ts';
 
 const request: RunRequest = { scenario: crashStorm, seed: '5', members: 3, clients: 2, durationMs: 3000 };
 const whole = runScenario(request);
-const recorded = whole.info.interventions;
-const asList: RunRequest = { ...request, interventions: recorded };
+const recorded = whole.info.faultSchedule;
+const asList: RunRequest = { ...request, faultSchedule: recorded };
 
 function straightRun(atNs: number, of = request) {
   const run = openRun(of);
@@ -118,8 +118,8 @@ describe('seeking', () => {
     expect(early.world.trace.kinds).toBe(late.world.trace.kinds);
     expect(early.history.calls.length).toBeGreaterThan(10);
     expect(early.history.calls[0]).toBe(late.history.calls[0]);
-    const fork = { atNs: 1100 * nsPerMs, rest: 'nothing', interventions: [] } as const;
-    const { trace } = timeline.fork(fork, stored.interventions).close();
+    const fork = { atNs: 1100 * nsPerMs, rest: 'nothing', faultSchedule: [] } as const;
+    const { trace } = timeline.fork(fork, stored.faultSchedule).close();
     expect(trace.kinds).not.toBe(late.world.trace.kinds);
     const after = straightRun(2900 * nsPerMs, stored);
     expect(firstDifference(trace, after)).toBeLessThan(after.length);
@@ -159,26 +159,26 @@ describe('a fork', () => {
 
   it.each(rests)('without a change is the run itself (%s)', (rest) => {
     for (const of of [request, asList]) {
-      const file = forkRun(of, recorded, { atNs, rest, interventions: [] });
+      const file = forkRun(of, recorded, { atNs, rest, faultSchedule: [] });
       expect(file.info.digest).toBe(whole.info.digest);
-      expect(file.info.interventions).toEqual(recorded);
+      expect(file.info.faultSchedule).toEqual(recorded);
     }
   });
 
-  const change: Intervention = { atNs, kind: 'pause', member: 1 };
+  const change: ScheduledFault = { atNs, kind: 'pause', member: 1 };
 
   it.each([...rests, 'nothing'] as const)(
     'begins as the run did, differs after, and replays (%s)',
     (rest) => {
-      const file = forkRun(request, recorded, { atNs, rest, interventions: [change] });
-      expect(file.info.interventions).toContainEqual(change);
-      expect(file.info.interventions.filter((each) => each.atNs < atNs)).toEqual(
+      const file = forkRun(request, recorded, { atNs, rest, faultSchedule: [change] });
+      expect(file.info.faultSchedule).toContainEqual(change);
+      expect(file.info.faultSchedule.filter((each) => each.atNs < atNs)).toEqual(
         recorded.filter((each) => each.atNs < atNs),
       );
       const at = firstDifference(file.trace, whole.trace);
       expect(at).toBeLessThan(Math.min(file.trace.length, whole.trace.length));
       expect(file.trace.timesNs[at]).toBe(atNs);
-      const again = runScenario({ ...request, interventions: file.info.interventions });
+      const again = runScenario({ ...request, faultSchedule: file.info.faultSchedule });
       expect(again.info.digest).toBe(file.info.digest);
     },
   );
@@ -188,17 +188,17 @@ describe('a fork', () => {
       const fork = {
         atNs,
         rest,
-        interventions: [change, { ...change, atNs: atNs + 1, kind: 'resume' as const }],
+        faultSchedule: [change, { ...change, atNs: atNs + 1, kind: 'resume' as const }],
       };
       const list = forkedList(recorded, fork);
-      const digest = runScenario({ ...request, interventions: list }).info.digest;
+      const digest = runScenario({ ...request, faultSchedule: list }).info.digest;
       expect(forkRun(request, recorded, fork).info.digest).toBe(digest);
       for (const of of [request, asList]) {
         const timeline = filled(3, of);
         expect(timeline.fork(fork, recorded).close().info.digest).toBe(digest);
         // Another fork of the same timeline, and a seek, see nothing of it.
         expect(
-          timeline.fork({ ...fork, interventions: [], rest: 'recorded' }, recorded).close().info.digest,
+          timeline.fork({ ...fork, faultSchedule: [], rest: 'recorded' }, recorded).close().info.digest,
         ).toBe(whole.info.digest);
         expect(timeline.seek(atNs).run.trace.digestText).toBe(straight(atNs));
       }
@@ -207,14 +207,14 @@ describe('a fork', () => {
 
   it('does not change the past, and knows whose faults a list has', () => {
     const early = { ...change, atNs: atNs - 1 };
-    const fork = { atNs, rest: 'recorded', interventions: [early] } as const;
+    const fork = { atNs, rest: 'recorded', faultSchedule: [early] } as const;
     expect(() => forkRun(request, recorded, fork)).toThrow(ForkError);
     expect(() => forkedList(recorded, fork)).toThrow('changes nothing before its own time');
     const others = recorded.slice(1);
-    const live = { atNs: 2900 * nsPerMs, rest: 'nemesis', interventions: [] } as const;
+    const live = { atNs: 2900 * nsPerMs, rest: 'nemesis', faultSchedule: [] } as const;
     expect(recorded[0]?.atNs).toBeLessThan(live.atNs);
     expect(() => forkRun(request, others, live)).toThrow('not those of its scenario');
-    const late = { atNs: 3001 * nsPerMs, rest: 'nothing', interventions: [] } as const;
+    const late = { atNs: 3001 * nsPerMs, rest: 'nothing', faultSchedule: [] } as const;
     expect(() => forkRun(request, recorded, late)).toThrow('expected a time until the load ends at 3 s');
   });
 });

@@ -155,7 +155,7 @@ const term: Sentences[] = [
   {
     '{} is back, and believes that it still leads.': (w, old) => [
       w.before(`${old} resume`),
-      w.is(w.at, 'intervene', heal),
+      w.is(w.at, 'fault', heal),
       w.role(old) === 'leader',
     ],
     'But {} leads, too.': (w, next) => [w.leader() === next, w.inRole('leader').length === 2],
@@ -200,7 +200,7 @@ const majority: Sentences[] = [
   {
     'c2 has asked the new leader: put x = 3, and has heard “done”.': (w) =>
       w.before(`c2 return ok via=${w.leader()}`, /^put x = 3 /),
-    'Now the network is whole again.': (w) => w.is(w.at, 'intervene', heal),
+    'Now the network is whole again.': (w) => w.is(w.at, 'fault', heal),
     'What a majority has stored stays.': (w) => [w.saying(3).length === 3, w.saying(3, w.shown).length === 5],
     'Five machines cannot make two groups of three, so only one side can ever go on.': general,
     'That is why there are never two truths.': general,
@@ -332,7 +332,7 @@ const splitVote: Sentences[] = [
       w.before(`${it} role candidate`),
     ],
     'Nothing about the network has changed.': (w) =>
-      w.before('intervene') === w.before('intervene', /"crash"/),
+      w.before('fault') === w.before('fault', /"crash"/),
     'The others still had time left.': (w) => !w.during('role preCandidate'),
     'It asked, was elected and leads {} later.': (w, time) => [
       w.leader(w.shown) === w.who(w.at),
@@ -347,8 +347,8 @@ const splitVote: Sentences[] = [
   },
 ];
 
-const bothCuts = (w: Witness): Witness[] => [0, 1].map((run) => w.other(run, 'intervene', cut));
-const wasAway = (w: Witness): string => w.cutOff(w.last('intervene', cut));
+const bothCuts = (w: Witness): Witness[] => [0, 1].map((run) => w.other(run, 'fault', cut));
+const wasAway = (w: Witness): string => w.cutOff(w.last('fault', cut));
 
 const prevote: Sentences[] = [
   {
@@ -358,7 +358,7 @@ const prevote: Sentences[] = [
         .join() === 'false,true',
     'In both, {} is cut off from the other two for 5 s.': (w, away) =>
       bothCuts(w).map(
-        (each) => each.cutOff() === away && each.ms(each.at, each.next('intervene', heal)) === 5000,
+        (each) => each.cutOff() === away && each.ms(each.at, each.next('fault', heal)) === 5000,
       ),
     'The leader is on the other side, and has its majority.': (w) => [
       ...bothCuts(w).map((each) => each.leader() !== each.cutOff()),
@@ -381,11 +381,11 @@ const prevote: Sentences[] = [
       !w.during('deliver MsgPreVote'),
       !w.during('send MsgPreVoteResp'),
     ],
-    'The same.': (w) => w.term(w.cutOff(), w.shown) === w.term(w.cutOff(), w.last('intervene', cut)),
+    'The same.': (w) => w.term(w.cutOff(), w.shown) === w.term(w.cutOff(), w.last('fault', cut)),
     'Without a majority that says yes it raises nothing, however long it is alone.': general,
   },
   {
-    'The cut heals.': (w) => w.is(w.at, 'intervene', heal),
+    'The cut heals.': (w) => w.is(w.at, 'fault', heal),
     'Without PreVote, {} hears a heartbeat of term {}, lower than its own.': (w, away, low) => [
       w.during(`send MsgHeartbeat to=${away} term=${low}`),
       w.during(`${away} deliver MsgHeartbeat`),
@@ -423,7 +423,7 @@ const prevote: Sentences[] = [
               .map((last) => each.ms(each.run.trace.causes[last], last)),
           );
         };
-        const without = w.other(0, 'intervene', heal);
+        const without = w.other(0, 'fault', heal);
         return [
           w.time() === time,
           within(slowestMs(w), 0, 200),
@@ -503,10 +503,10 @@ const replication: Sentences[] = [
     ],
   },
   {
-    'The cut heals.': (w) => w.is(w.at, 'intervene', heal),
+    'The cut heals.': (w) => w.is(w.at, 'fault', heal),
     'The follower lacks the entries of the last 0.7 s.': (w) => [
-      w.ms(w.last('intervene', cut), w.at) === 700,
-      w.top(wasAway(w)).index === w.top(w.leader(), w.last('intervene', cut)).index,
+      w.ms(w.last('fault', cut), w.at) === 700,
+      w.top(wasAway(w)).index === w.top(w.leader(), w.last('fault', cut)).index,
       w.top(wasAway(w)).index < w.top(w.leader()).index,
     ],
     '{} refuses what does not follow its last entry, and says where its log ends.': (w, it) =>
@@ -569,7 +569,7 @@ const fsync: Sentences[] = [
       w.ms(w.last(`${w.who(w.at)} syncDone`, /wal/), w.last(`${w.who(w.at)} send MsgAppResp`)) === 0,
     ],
     '{} was slow, but it had acknowledged the entries up to {}.': (w, it, index) => [
-      w.before('intervene', new RegExp(`"disk","member":${it.slice(1)},`)),
+      w.before('fault', new RegExp(`"disk","member":${it.slice(1)},`)),
       acknowledged(w, it) === number(index),
     ],
     'It has {} entries, no less than it had promised, and gets the others from the leader.': (w, entries) => [
@@ -591,13 +591,13 @@ const fsync: Sentences[] = [
 
 /** The first entry that the leader of term 2 appends when its appends are held up. */
 const oldEntry = (w: Witness): { index: number; term: number } => {
-  const held = w.next('intervene', /"only"/, -1);
+  const held = w.next('fault', /"only"/, -1);
   const index = Math.min(
     ...w.members.map((name) => w.top(name, w.next('role leader', undefined, held) - 30).index),
   );
   return { index: index + 1, term: 2 };
 };
-const firstTwo = (w: Witness): string => w.cutOff(w.next('intervene', /"cut"(?!.*only)/, -1));
+const firstTwo = (w: Witness): string => w.cutOff(w.next('fault', /"cut"(?!.*only)/, -1));
 
 const figure8: Sentences[] = [
   {
@@ -710,7 +710,7 @@ const snapshot: Sentences[] = [
     ],
   },
   {
-    '{} is back.': (w, away) => [w.is(w.at, 'intervene', heal), wasAway(w) === away],
+    '{} is back.': (w, away) => [w.is(w.at, 'fault', heal), wasAway(w) === away],
     'Its log ends at {}.': (w, index) => w.top(wasAway(w)).index === number(index),
     'The leader has committed {} entries, and its log begins at {}.': (w, commit, first) => [
       w.state(w.leader()).commit === number(commit),
@@ -759,7 +759,7 @@ const snapshot: Sentences[] = [
 ];
 
 const asks = (w: Witness, request: string, name: string): boolean =>
-  w.is(w.at, 'intervene', new RegExp(`"${request}","member":${name.slice(1)}\\b`));
+  w.is(w.at, 'fault', new RegExp(`"${request}","member":${name.slice(1)}\\b`));
 
 const membership: Sentences[] = [
   {
@@ -801,7 +801,7 @@ const membership: Sentences[] = [
       (w, time, it) => [
         w.time() === time,
         w.leader(w.shown) === it,
-        w.last(`${it} boot incarnation=1`) > w.last('intervene', /addLearner/),
+        w.last(`${it} boot incarnation=1`) > w.last('fault', /addLearner/),
       ],
   },
   {
@@ -866,7 +866,7 @@ const readIndex: Sentences[] = [
   },
   {
     'The follower is cut off as before, and a client asks it for x.': (w) => [
-      w.cutOff() === w.other(0, 'intervene', cut).cutOff(),
+      w.cutOff() === w.other(0, 'fault', cut).cutOff(),
       w.is(w.at, `invoke via=${w.cutOff()}`, /^get x /),
     ],
     'Nothing ({}): who can’t know does not say.': (w, result) => [
@@ -913,7 +913,7 @@ const lease: Sentences[] = [
     'c1 is still running, somewhere, and hears nothing.': (w) => [
       w.cutOff() === 'c1',
       !w.before('c1 crash'),
-      w.last('c1 responseDeliver') < w.last('intervene', cut),
+      w.last('c1 responseDeliver') < w.last('fault', cut),
     ],
     'Silence is an answer.': general,
     'Its last renewal came back as unknown; a client that goes on working because it trusts its lease then works beside the next holder.':
@@ -1042,7 +1042,7 @@ const watch: Sentences[] = [
       w.during('c2 watched', resumed),
     ],
     'Now the process of {} is killed.': (w, it) => w.is(w.at, `${it} crash`),
-    'Its machine goes on running.': (w) => w.is(w.last('intervene'), 'intervene', /"keep","closes":true/),
+    'Its machine goes on running.': (w) => w.is(w.last('fault'), 'fault', /"keep","closes":true/),
     'The machine closes the connections of a process that is gone.': general,
     'Only {} after the crash c2 has a new stream with another member, from the revision after the last one.':
       (w, time) => [
@@ -1058,7 +1058,7 @@ const watch: Sentences[] = [
       w.during('c2 watched', resumed),
     ],
     'That whole machine dies, and says nothing to anybody.': (w) =>
-      w.is(w.last('intervene'), 'intervene', /"crash".*"drop"\}/),
+      w.is(w.last('fault'), 'fault', /"crash".*"drop"\}/),
     'The other two elect a new leader, and c1 writes on.': (w) => [
       w.during('role leader') === 1,
       w.leader(w.shown) !== w.who(w.at),
@@ -1153,7 +1153,7 @@ const v2Watch: Sentences[] = [
       within(heardOf(w, -1, w.at), 1, 199),
     ],
     'Now it can reach the members again, and has missed more than 1,000 changes, too.': (w) => [
-      w.is(w.at, 'intervene', heal),
+      w.is(w.at, 'fault', heal),
       1200 - heardOf(w, -1, w.at) > 1000,
     ],
     '{} events, from the revision after the last one that it heard of.': (w, count) => [
@@ -1198,7 +1198,7 @@ const redis: Sentences[] = [
       !wasAway(w).includes(w.leader()),
     ],
     'Now the cut is mended, and a little later c2 reads x.': (w) => [
-      w.is(w.at, 'intervene', heal),
+      w.is(w.at, 'fault', heal),
       w.during('c2 invoke', /"get", "x"/),
     ],
     'The old primary becomes a replica and takes a whole copy from the new one.': (w) => [
@@ -1221,8 +1221,8 @@ const redis: Sentences[] = [
 
 const isHeldUp = (w: Witness, server: string): boolean =>
   w.is(
-    w.last('intervene', /"hold"|"heal"/),
-    'intervene',
+    w.last('fault', /"hold"|"heal"/),
+    'fault',
     new RegExp(`"hold","from":.${w.leader().slice(1)}.,"to":.${server.slice(1)}.`),
   );
 
@@ -1246,7 +1246,7 @@ const zookeeper: Sentences[] = [
     'The answer takes {}: until the leader’s messages come through.': (w, time) => [
       w.time() === time,
       w.next(`${w.via(w.at)} deliver from=${w.leader()}`) < w.next('c2 return'),
-      w.ms(w.next('intervene', heal)) < 10,
+      w.ms(w.next('fault', heal)) < 10,
     ],
     'Then x is there.': (w) => w.is(w.shown, 'note', /^c2 found true/),
   },

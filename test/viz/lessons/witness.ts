@@ -161,7 +161,7 @@ export class Witness {
 
   /** "n1 c1": who is cut off from all other members at the time of an event; '' if nobody is. */
   cutOff(event = this.at): string {
-    const last = this.all('intervene', /"(?:cut|heal)"/).findLast((each) => this.ms(each, event) >= 0);
+    const last = this.all('fault', /"(?:cut|heal)"/).findLast((each) => this.ms(each, event) >= 0);
     if (last === undefined || /"heal"|"only"/.test(this.text(last))) return '';
     const { from, to } = JSON.parse(this.text(last)) as Cut;
     const isWhole = this.run.machines.every(({ id }) => from.includes(id) || to.includes(id));

@@ -69,7 +69,7 @@ const slowClient = etcdFault('slowClient', { client: aClient, takeEveryMs: whole
     slowClient(this: VerbHost, client: MachineRef, slow: boolean | { readonly takeEveryMs: number }): void {
       checkInput(slowness, slow, 'slowClient');
       const takeEveryMs = slow === false ? 0 : slow === true ? neverMs : slow.takeEveryMs;
-      this.intervene({ kind: 'slowClient', client, takeEveryMs });
+      this.inject({ kind: 'slowClient', client, takeEveryMs });
     },
   },
   menu(target) {
@@ -271,7 +271,7 @@ const call = etcdFault('call', { client: aClient, request: clientCall })({
   verbs: {
     /** Asks a client for something beside its script: a call, a lease, a watch. False if it makes no sense now. */
     call(this: VerbHost, client: MachineRef, request: NamedVia<ClientCall>): boolean {
-      return this.intervene({ kind: 'call', client, request });
+      return this.inject({ kind: 'call', client, request });
     },
   },
 });
@@ -331,7 +331,7 @@ const hostile = etcdFault('hostile', {
       checkInput(z.strictObject({ first: z.int(), asAdmin: z.boolean() }).partial(), which, 'sendHostile');
       const first = which.first ?? this.random.between(1, 1_000_000_000);
       const asAdmin = which.asAdmin === undefined ? {} : { asAdmin: which.asAdmin };
-      this.intervene({ kind: 'hostile', client, first, count, ...asAdmin });
+      this.inject({ kind: 'hostile', client, first, count, ...asAdmin });
     },
   },
   menu(target) {
@@ -381,7 +381,7 @@ const deafClient = etcdFault('deafClient', { client: aClient, deaf: z.boolean() 
   verbs: {
     /** A client that asks on and reads nothing of what comes back; `false`: it reads again. */
     deafClient(this: VerbHost, client: MachineRef, deaf = true): void {
-      this.intervene({ kind: 'deafClient', client, deaf });
+      this.inject({ kind: 'deafClient', client, deaf });
     },
   },
 });
@@ -402,7 +402,7 @@ const vanish = etcdFault('vanish', { client: aClient })({
   verbs: {
     /** A client's process is gone, and its script with it. False if no call of its is under way: ask again. */
     vanish(this: VerbHost, client: MachineRef): boolean {
-      return this.intervene({ kind: 'vanish', client });
+      return this.inject({ kind: 'vanish', client });
     },
   },
 });
@@ -423,7 +423,7 @@ const comeBack = etcdFault('comeBack', { client: aClient })({
   line: (action) => `comeBack(${action.client})`,
   verbs: {
     comeBack(this: VerbHost, client: MachineRef): void {
-      this.intervene({ kind: 'comeBack', client });
+      this.inject({ kind: 'comeBack', client });
     },
   },
 });

@@ -7,7 +7,7 @@ import { messageFaults } from './messages.ts';
 /** In the order in which they are healed. */
 export const etcdFaults = [...messageFaults, ...memberFaults, ...clientFaults] as const;
 
-declare module '../../../faults/intervention.ts' {
+declare module '../../../faults/schedule.ts' {
   interface KnownFaults {
     readonly etcd: typeof etcdFaults;
   }

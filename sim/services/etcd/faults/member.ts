@@ -46,7 +46,7 @@ const failpoint = etcdFault('failpoint', { member: aMember, site: z.string(), sk
   verbs: {
     /** Lets the member end, with power lost, when it has passed this place `skip` times more (names: `failpointSites`). */
     failpoint(this: VerbHost, member: MachineRef, site: string, skip = 0): boolean {
-      return this.intervene({ kind: 'failpoint', member, site, skip });
+      return this.inject({ kind: 'failpoint', member, site, skip });
     },
   },
 });
@@ -142,7 +142,7 @@ const flood = etcdFault('flood', { member: aMember, count: wholeNumber(1, floodM
   verbs: {
     /** The member is asked for so many entries that change nothing. False if it can't be asked now. */
     flood(this: VerbHost, member: MachineRef, count: number): boolean {
-      return this.intervene({ kind: 'flood', member, count });
+      return this.inject({ kind: 'flood', member, count });
     },
   },
 });
@@ -201,7 +201,7 @@ const atlas = etcdFault('atlas', { mode: z.enum(['recoverable', 'unrestricted'])
   verbs: {
     /** From now on any disk fault goes, also beyond what can be recovered from; safety is judged as far as Raft still promises it. */
     unrestricted(this: VerbHost): void {
-      this.intervene({ kind: 'atlas', mode: 'unrestricted' });
+      this.inject({ kind: 'atlas', mode: 'unrestricted' });
     },
   },
 });

@@ -54,7 +54,7 @@ const repeat = etcdFault('repeat', {
   verbs: {
     /** Delivers once more the last messages of a type that these links delivered (up to 8 of each link), at once. */
     repeat(this: VerbHost, from: MachineList, to: MachineList, type: MessageTypeName, last = 1): void {
-      this.intervene({ kind: 'repeat', from, to, type, last });
+      this.inject({ kind: 'repeat', from, to, type, last });
     },
   },
 });
@@ -129,7 +129,7 @@ const forge = etcdFault('forge', {
         'forge',
       );
       const { last = 1, reaches = to, percent: share = 100 } = how;
-      this.intervene({ kind: 'forge', from, to, type, last, reaches, percent: share });
+      this.inject({ kind: 'forge', from, to, type, last, reaches, percent: share });
     },
   },
 });

@@ -1,5 +1,5 @@
 /**
- * Requests and answers as JSON: in history files (docs/CHECKERS.md, "The form of a history") and in the texts of a trace. Keys and values are text
+ * Requests and answers as JSON: in history files (docs/reference/checkers.md, "The form of a history") and in the texts of a trace. Keys and values are text
  * there, lease ids decimal text, and what is as it comes anyway is left out:
  *
  *     { kind: 'put', put: { key, value, lease: 7n } }       {"kind":"put","key":"x","value":"1","lease":"7"}

@@ -1,4 +1,4 @@
-/** Histories in our own form, one JSON object per line: docs/CHECKERS.md, "The form of a history". */
+/** Histories in our own form, one JSON object per line: docs/reference/checkers.md, "The form of a history". */
 import {
   readRequest,
   readResponse,
@@ -21,7 +21,7 @@ import { type Fields, HistoryFormatError, parseLine } from '../../../../checkers
 import type { Outcome } from '../../../../checkers/history/operation.ts';
 import { usualOperation } from './usual_lines.ts';
 
-/** Version of the form that docs/CHECKERS.md describes. */
+/** Version of the form that docs/reference/checkers.md describes. */
 const historyVersion = 1;
 
 /** A history in our JSON lines. The first line says so; operations keep their order. */

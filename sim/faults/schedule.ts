@@ -11,7 +11,7 @@ import { endFaults, lifeFaults } from './process.ts';
 // What a story says and reaches is part of the list, so that a replay says and reaches it, too.
 const note = fault('note', { text: z.string() })({
   does: "changes nothing: a story's words",
-  isWord: true,
+  isAnnotation: true,
   apply: (world, action) => world.say('note', action.text),
   describe: ({ text }) => msg('fault/note', 'note: {text}', { text }),
   flag: ([{ text }]) => flagOf(verbatim(text)),
@@ -20,7 +20,7 @@ const note = fault('note', { text: z.string() })({
 
 const goal = fault('goal', { goal: z.string() })({
   does: 'changes nothing: a goal that the story has reached',
-  isWord: true,
+  isAnnotation: true,
   apply: (world, action) => world.reached(action.goal),
   describe: (action) => msg('fault/goal', 'goal: {goal}', { goal: action.goal }),
   flag: ([action]) => flagOf(verbatim(action.goal)),
@@ -54,10 +54,10 @@ type ActionIn<Of> = Of extends {
   : never;
 
 /** What is done, without its time. */
-export type InterventionAction = ActionIn<KnownFaults[keyof KnownFaults][number]>;
+export type FaultAction = ActionIn<KnownFaults[keyof KnownFaults][number]>;
 
 /** A fault as data: an entry of a run's list. */
-export type Intervention = { readonly atNs: number } & InterventionAction;
+export type ScheduledFault = { readonly atNs: number } & FaultAction;
 
 /** When something happened, to the millisecond: `2.541 s`. Checkers' sentences are more exact (sim/base/moment_text.ts). */
 export function shortMoment(atNs: number): string {
@@ -65,6 +65,6 @@ export function shortMoment(atNs: number): string {
 }
 
 /** It only says something: nothing is different without it. */
-export function isWord({ kind }: AnyAction): boolean {
-  return genericFaults.some((each) => each.kind === kind && each.isWord === true);
+export function isAnnotation({ kind }: AnyAction): boolean {
+  return genericFaults.some((each) => each.kind === kind && each.isAnnotation === true);
 }
